@@ -300,6 +300,10 @@ internal static class EtcdErrors
                 StatusCode.FailedPrecondition,
                 "the prefix overlaps another one with a quota; see 'paxosctl quota list'"
             ),
+            KvErrorCode.QuotaDoesNotFit => CreateError(
+                StatusCode.FailedPrecondition,
+                "the quota does not fit into the store; see 'paxosctl quota list'"
+            ),
             KvErrorCode.QuotaNotFound => CreateError(
                 StatusCode.FailedPrecondition,
                 "the prefix has no quota; see 'paxosctl quota list'"

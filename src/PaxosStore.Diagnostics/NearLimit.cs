@@ -18,6 +18,18 @@ public enum LimitKind
 
     /// <summary>The bytes of Consul's catalog.</summary>
     Catalog = 3,
+
+    /// <summary>The bytes of the data without a quota, in a store that has quotas.</summary>
+    RestBytes = 4,
+
+    /// <summary>The memory of that data, in bytes.</summary>
+    RestMemory = 5,
+
+    /// <summary>The bytes that the quotas and the rest need, in a store that has become too small for them.</summary>
+    ReservedBytes = 6,
+
+    /// <summary>The memory that they need in such a store, in bytes.</summary>
+    ReservedMemory = 7,
 }
 
 /// <summary>A part of the store that is near its limit, or has reached it.</summary>
@@ -43,19 +55,36 @@ public sealed record NearLimit(LimitKind Kind, string? Name, long Used, long Max
             .. view.MeasureQuotas().Select(usage => Of(usage, withNames ? NameOf(usage.Quota) : null)),
             withNames && leases.IsNear ? leases with { Name = Inventory.FindLargestLeaseHolder(view) } : leases,
             new(LimitKind.Catalog, Name: null, view.CatalogBytes, view.MaxCatalogBytes),
+            .. DescribeDivision(view),
         ];
         return Array.FindAll(parts, part => part.IsNear);
     }
 
-    private static NearLimit Of(PrefixUsage usage, string? name)
+    private static NearLimit[] DescribeDivision(KvView view)
     {
-        var (used, limit) = (usage.Used, usage.Quota.Limit);
-        var isMemoryFuller = (double)used.MemoryBytes * limit.Bytes > (double)used.Bytes * limit.MemoryBytes;
-        var fuller = isMemoryFuller
-            ? new NearLimit(LimitKind.PrefixMemory, name, used.MemoryBytes, limit.MemoryBytes)
-            : new NearLimit(LimitKind.PrefixBytes, name, used.Bytes, limit.Bytes);
-        return fuller with { HasRefused = usage.HasRefused };
+        var division = view.Division;
+        if (division.Reserved == default)
+        {
+            return [];
+        }
+
+        var needed = division.Limit - division.Unreserved;
+        return view.IsOvercommitted
+            ? [Fuller(LimitKind.ReservedBytes, LimitKind.ReservedMemory, needed, division.Limit)]
+            : [Fuller(LimitKind.RestBytes, LimitKind.RestMemory, division.RestUsed, division.RestLimit)];
     }
+
+    private static NearLimit Of(PrefixUsage usage, string? name) =>
+        Fuller(LimitKind.PrefixBytes, LimitKind.PrefixMemory, usage.Used, usage.Quota.Limit) with
+        {
+            Name = name,
+            HasRefused = usage.HasRefused,
+        };
+
+    private static NearLimit Fuller(LimitKind bytes, LimitKind memory, Footprint used, Footprint limit) =>
+        (double)used.MemoryBytes * limit.Bytes > (double)used.Bytes * limit.MemoryBytes
+            ? new NearLimit(memory, Name: null, used.MemoryBytes, limit.MemoryBytes)
+            : new NearLimit(bytes, Name: null, used.Bytes, limit.Bytes);
 
     private static string NameOf(PrefixQuota quota) =>
         $"the {(quota.Space == KeySpace.Znodes ? "znode" : "prefix")} {quota.Prefix}"

@@ -5,7 +5,8 @@ namespace PaxosStore.Kv;
 
 /// <summary>
 /// Sets or replaces the quota of a prefix. Keys that already exceed it stay. Fails with
-/// <see cref="KvErrorCode.QuotaInvalid"/> or <see cref="KvErrorCode.QuotaOverlaps"/>.
+/// <see cref="KvErrorCode.QuotaInvalid"/>, <see cref="KvErrorCode.QuotaOverlaps"/> or
+/// <see cref="KvErrorCode.QuotaDoesNotFit"/>.
 /// </summary>
 public sealed record QuotaSetCommand(PrefixQuota Quota) : KvCommand
 {
@@ -31,7 +32,13 @@ public sealed record QuotaSetCommand(PrefixQuota Quota) : KvCommand
             return new RefusedResult(KvErrorCode.QuotaOverlaps);
         }
 
-        state.Store.SetQuotas(table);
+        var counters = state.Store.Measure(table, state.Budget);
+        if (!state.Quota.HasSpaceFor(counters))
+        {
+            return new RefusedResult(KvErrorCode.QuotaDoesNotFit);
+        }
+
+        state.Store.Prefixes = counters;
         return new DoneResult();
     }
 }
@@ -55,7 +62,7 @@ public sealed record QuotaRemoveCommand(KeySpace Space, string Prefix) : KvComma
             return new RefusedResult(KvErrorCode.QuotaNotFound);
         }
 
-        state.Store.SetQuotas(QuotaTable.Create(others));
+        state.Store.Prefixes = state.Store.Measure(QuotaTable.Create(others), state.Budget);
         return new DoneResult();
     }
 }

@@ -1,4 +1,6 @@
 using System.Net;
+using PaxosStore.Diagnostics;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Testing;
 
 namespace PaxosStore.Cli.Tests;
@@ -110,16 +112,46 @@ public sealed class QuotaTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task An_interrupted_setup_can_be_repeated_and_warns_of_a_quota_beyond_the_store()
+    public async Task An_interrupted_setup_can_be_repeated_and_a_quota_beyond_the_store_is_refused()
     {
-        _api.Store.QuotaBytes = 1 << 20;
+        _api.Store.QuotaBytes = 4 << 20;
         (await CtlAsync("app add shop /shop/ 1MiB")).AssertSuccess();
         (await CtlAsync("user delete shop")).AssertSuccess();
 
         var again = (await CtlAsync("app add shop /shop/ 2MiB -w json")).AssertSuccess();
+        var large = await CtlAsync("app add large /large/ 2MiB");
 
-        Assert.Equal(1 << 20, again.Json.GetProperty("memory_quota").GetInt64());
-        Assert.Contains("the quotas add up to 2 MiB", again.Error, StringComparison.Ordinal);
+        Assert.Equal(2 << 20, again.Json.GetProperty("memory_quota").GetInt64());
+        large.AssertFailure(Ctl.Failure, "the quotas can grow by 1.4 MiB");
+        Assert.False(_api.Store.View.Auth.Users.ContainsKey("large"));
+    }
+
+    [Fact]
+    public async Task The_applications_of_the_guide_fit_into_512_MB_and_a_hundred_small_ones_into_2_GB()
+    {
+        await LimitAsync(memoryMiB: 80);
+        string[] guide = ["/service/ 10MiB", "/prod/ 500MiB", "vault/ 100MiB --api consul", "/jobs 10MiB --api zookeeper"];
+        foreach (var quota in guide)
+        {
+            (await CtlAsync($"quota set {quota}")).AssertSuccess();
+        }
+
+        await LimitAsync(memoryMiB: 368);
+        for (var i = 0; i < 100; i++)
+        {
+            (await CtlAsync($"quota set /small/{i}/ 10MiB")).AssertSuccess();
+        }
+
+        await LimitAsync(memoryMiB: 80);
+        Assert.Contains("no longer fit", (await CtlAsync("quota list")).Error, StringComparison.Ordinal);
+        Assert.Equal(LimitKind.ReservedMemory, Assert.Single(NearLimit.Find(_api.Store.View, withNames: false)).Kind);
+
+        async Task LimitAsync(long memoryMiB)
+        {
+            var settings = new PublishedSettings(1, 1, 2L << 30, Retention.Default) { MemoryBytes = memoryMiB << 20 };
+            await _api.Store.ExecuteAsync(new PublishSettingsCommand(1, settings), default);
+            await _api.Store.ExecuteAsync(new ConfigureCommand([1]), default);
+        }
     }
 
     private Task<Run> CtlAsync(string line) => Run.PipeAsync("secret"u8.ToArray(), _api, line.Split(' '));

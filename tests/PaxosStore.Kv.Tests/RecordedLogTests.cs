@@ -1,6 +1,7 @@
 using System.IO.Compression;
 using System.Security.Cryptography;
 using System.Text.Json;
+using PaxosStore.Simulator.FullSystem;
 using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
@@ -110,23 +111,23 @@ public class RecordedLogTests
         }
     }
 
-    /// <summary>Reaches a prefix quota, both shares, the store's quota and all parts of its reserve.</summary>
+    /// <summary>Reaches a prefix quota, both shares, the limit of the rest and its reserve.</summary>
     private static List<LogBatch> RecordFullStore()
     {
         var log = new List<LogBatch>();
         var store = new StateMachineHarness(log);
         store.Configure(quotaBytes: 1_200_000, Retention.Default);
-        store.Run(new QuotaSetCommand(new(KeySpace.User, "a", "", Footprint.InMemory(50_000))));
+        store.Run(new QuotaSetCommand(new(KeySpace.User, "a", "10.0.0.4", Footprint.InMemory(50_000))));
+        Assert.Equal(KvErrorCode.QuotaDoesNotFit, store.Try(new QuotaSetCommand(new(KeySpace.User, "z", "", Footprint.InMemory(800_000)))));
+        store.Run(From(3, new LeaseGrantCommand(100_000, 3_600)));
         Fill(KvErrorCode.QuotaExceeded, i => Put($"a{i}"));
         Fill(KvErrorCode.ShareExceeded, i => From(1, new LeaseGrantCommand(2 + i, 60)));
         Fill(KvErrorCode.ShareExceeded, _ => new FireEventCommand(new CatalogEvent("e", new byte[7_000], "", "", "")));
         Fill(KvErrorCode.NoSpace, i => Put($"b{i}"));
-        store.Run(From(3, new LeaseGrantCommand(100_000, 3_600)));
         Fill(KvErrorCode.NoSpace, i => Put($"e{i}", lease: 100_000));
+        store.Run(Put("b0", bytes: 9_000));
         Fill(KvErrorCode.NoSpace, i => Put($"c{i}", lease: 2));
-        Fill(KvErrorCode.NoSpace, i => Put($"b{i / 5}", bytes: 7_128 + (i % 5 * 129)));
-        store.Run(From(2, new LeaseGrantCommand(1, 60)));
-        Fill(KvErrorCode.NoSpace, i => Put($"d{i}", lease: 1));
+        store.RunUntilRefused(_ => From(4, new LeaseGrantCommand(0, 3_600)));
         Assert.All(Enumerable.Range(0, 40), _ => Assert.IsType<WriteResult>(store.Run(Put("b0"))));
         return log;
 
@@ -136,12 +137,12 @@ public class RecordedLogTests
             new(new PutOp(Bytes.Of(key), new byte[bytes]) { Lease = lease });
     }
 
-    /// <summary>Takes a prefix beyond its quota with lock delays, and the store beyond its reserve.</summary>
+    /// <summary>Fills a prefix with a lock delay, and takes the store beyond its reserve.</summary>
     private static List<LogBatch> RecordOverfullStore()
     {
         var log = new List<LogBatch>();
         var store = new StateMachineHarness(log);
-        store.Run(new QuotaSetCommand(new(KeySpace.User, "consul/", "", Footprint.InMemory(10_000))));
+        store.Run(new QuotaSetCommand(new(KeySpace.User, "consul/", "", Footprint.InMemory(15_000))));
         store.Run(ExtremeCommandTests.RegisterNode);
         var create = new SessionCreateCommand(new(0, "", "a", TimeSpan.FromSeconds(60), false, "", default, [], []));
         var session = Assert.IsType<SessionResult>(store.Run(create)).Session.Id;
@@ -149,7 +150,7 @@ public class RecordedLogTests
         store.Run(new ConsulTxnCommand([acquire]));
         store.Run(new SessionDestroyCommand(session));
         var clear = new ConsulKvOp(ConsulVerb.DeleteTree, default);
-        var swap = new ConsulTxnCommand([clear, new ConsulKvOp(ConsulVerb.Set, new byte[6_000])]);
+        var swap = new ConsulTxnCommand([clear, new ConsulKvOp(ConsulVerb.Set, new byte[9_000])]);
         Assert.Equal(KvErrorCode.QuotaExceeded, store.Try(swap));
 
         store.Run(new QuotaRemoveCommand(KeySpace.User, "consul/"));

@@ -54,5 +54,13 @@ public class WholeStoreTests
     }
 
     [Fact]
+    public void A_hostile_application_stops_no_write_within_a_quota()
+    {
+        var totals = Runs.Pass("neighbours", 4);
+
+        Assert.True(totals is { Refused: > 100, WritesWithoutFreeSpace: > 50 }, $"too tame a run:\n{totals}");
+    }
+
+    [Fact]
     public void Equal_seeds_give_equal_traces_in_another_process() => Runs.RepeatElsewhere(World.WholeMix, 10);
 }

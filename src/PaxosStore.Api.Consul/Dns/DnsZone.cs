@@ -56,7 +56,7 @@ internal sealed class DnsZone(
             .Nodes.Where(node => address.Equals(GoSyntax.ParseIP(node.Record.Address)))
             .Select(node => NameOf(node.Record.Name, "node"));
         var services = catalog
-            .Services.Where(service => address.Equals(GoSyntax.ParseIP(service.Record.Address)))
+            .ScannedServices.Where(service => address.Equals(GoSyntax.ParseIP(service.Record.Address)))
             .Select(service => NameOf(service.Record.Name, "service"));
         return nodes
             .Concat(services)

@@ -55,7 +55,7 @@ internal sealed class AgentHealthEndpoint(ClientNodes nodes) : IConsulEndpoint
 
         var node = await nodes.OpenAsync(call);
         var instances = node
-            .Services.Where(service => service.Name == name)
+            .ServicesNamed(name)
             .Select(service => Describe(node, service))
             .ToArray();
         await WriteAsync(call, instances.Max(instance => (AggregatedStatus?)instance.AggregatedStatus), instances);

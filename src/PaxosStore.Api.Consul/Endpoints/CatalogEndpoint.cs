@@ -79,11 +79,7 @@ internal sealed class CatalogEndpoint(ConsulStore store, ClientNodes nodes, Cons
         var filter = call.Filter<ServiceInstance>();
         var isFiltered = call.Has("node-meta") || call.Has("filter");
         return store.QueryAsync(call, CatalogTopic.Services, catalog =>
-            catalog
-                .Services.Where(service => !isFiltered || IsSelected(catalog, catalog.Describe(service)))
-                .GroupBy(service => service.Record.Name, service => service.Record.Tags)
-                .OrderBy(group => group.Key, StringComparer.Ordinal)
-                .ToDictionary(group => group.Key, group => group.SelectMany(tags => tags).Distinct().ToArray())
+            MergeTags(catalog, catalog.ScannedServices.Where(service => !isFiltered || IsSelected(catalog, catalog.Describe(service))))
         );
 
         // A filter must not reveal the data of a node that the caller may not read.
@@ -91,6 +87,27 @@ internal sealed class CatalogEndpoint(ConsulStore store, ClientNodes nodes, Cons
             catalog.CanRead(AclResource.Node, instance.Node)
             && call.MatchesNodeMeta(instance.NodeMeta)
             && filter(instance);
+    }
+
+    /// <summary>Keeps each tag once, so that the read needs memory for its reply, and not for all instances.</summary>
+    private static Dictionary<string, string[]> MergeTags(ConsulCatalog catalog, IEnumerable<Recorded<CatalogService>> instances)
+    {
+        var services = new SortedDictionary<string, OrderedDictionary<string, bool>>(StringComparer.Ordinal);
+        foreach (var instance in instances.Select(instance => instance.Record))
+        {
+            if (!services.TryGetValue(instance.Name, out var tags))
+            {
+                catalog.Records.Keep(instance.Name);
+                services.Add(instance.Name, tags = []);
+            }
+
+            foreach (var tag in instance.Tags.Where(tag => tags.TryAdd(tag, true)))
+            {
+                catalog.Records.Keep(tag);
+            }
+        }
+
+        return services.ToDictionary(service => service.Key, service => service.Value.Keys.ToArray());
     }
 
     private Task ListInstancesAsync(ConsulCall call)

@@ -16,7 +16,7 @@ internal sealed class SessionEndpoint(ConsulStore store, ClientNodes nodes, Cons
             new("PUT", "/v1/session/renew/", RenewAsync),
             new("GET", "/v1/session/info/", GetAsync),
             new("GET", "/v1/session/node/", ListByNodeAsync),
-            new("GET", "/v1/session/list", call => QueryAsync(call, records => records.Sessions)),
+            new("GET", "/v1/session/list", call => ListAsync(call, node: null)),
         ];
 
     private async Task CreateAsync(ConsulCall call)
@@ -68,26 +68,23 @@ internal sealed class SessionEndpoint(ConsulStore store, ClientNodes nodes, Cons
     private Task GetAsync(ConsulCall call)
     {
         var id = ConsulIds.ParseSession(call.Argument);
-        return QueryAsync(call, records => Find(records, id));
-    }
-
-    private Task ListByNodeAsync(ConsulCall call)
-    {
-        var node = call.RequireArgument("Missing node name");
-        return QueryAsync(call, records =>
-            records.Sessions.Where(session => ConsulNames.AreEqual(session.Record.Node, node))
-        );
-    }
-
-    private Task QueryAsync(ConsulCall call, Func<CatalogView, IEnumerable<Recorded<CatalogSession>>> find)
-    {
         return store.QueryAsync(call, CatalogTopic.Sessions, catalog =>
-            find(catalog.Records)
+            Find(catalog.Records, id)
                 .Where(session => catalog.CanRead(AclResource.Session, session.Record.Node))
                 .Select(SessionInfo.From)
                 .ToArray()
         );
     }
+
+    private Task ListByNodeAsync(ConsulCall call) => ListAsync(call, call.RequireArgument("Missing node name"));
+
+    private Task ListAsync(ConsulCall call, string? node) =>
+        store.QueryAsync(call, CatalogTopic.Sessions, catalog =>
+            catalog.Records.SessionsWhere(session =>
+                (node is null || ConsulNames.AreEqual(session.Node, node)) && catalog.CanRead(AclResource.Session, session.Node))
+                .Select(SessionInfo.From)
+                .ToArray()
+        );
 
     /// <summary>Resolves the session's node, by default the client's, and adds it unless its record lasts.</summary>
     private async ValueTask<SessionCreateCommand> CreateCommandAsync(ConsulCall call, SessionInfo body)

@@ -23,10 +23,10 @@ internal sealed class QueryEndpoint(ConsulStore store, QueryExecutor executor, C
     private static QueryInfo[] List(ConsulCatalog catalog)
     {
         // The ID of an unnamed query is its only protection, so only administrators can list it.
-        var visible = catalog.Records.Queries.Where(query =>
-            query.Record is { Name: "", IsTemplate: false }
+        var visible = catalog.Records.QueriesWhere(query =>
+            query is { Name: "", IsTemplate: false }
                 ? catalog.CanListAllQueries
-                : catalog.CanRead(AclResource.Query, query.Record.Name)
+                : catalog.CanRead(AclResource.Query, query.Name)
         );
         return [.. visible.Select(query => QueryInfo.From(query).Redact(catalog.CanReadSecrets))];
     }

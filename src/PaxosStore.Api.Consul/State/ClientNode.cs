@@ -16,13 +16,15 @@ internal sealed class ClientNode(CatalogNode node, ConsulCatalog catalog, Func<K
     internal ConsulCatalog Catalog => catalog;
 
     internal IEnumerable<CatalogService> Services =>
-        catalog.Records.ServicesOf(Name).Where(catalog.CanRead).Select(service => service.Record);
+        catalog.Records.ServicesWhere(Name, catalog.CanRead).Select(service => service.Record);
+
+    internal IEnumerable<CatalogService> ServicesNamed(string name) =>
+        catalog.Records.ServicesWhere(Name, service => service.Name == name && catalog.CanRead(service)).Select(service => service.Record);
 
     /// <summary>The checks of the node and its services. An agent shows them without indexes.</summary>
     internal IEnumerable<HealthCheck> Checks =>
         catalog
-            .Records.ChecksOf(Name)
-            .Where(check => catalog.CanRead(check) && !AgentLease.IsLease(check.Record))
+            .Records.ChecksWhere(Name, check => catalog.CanRead(check) && !AgentLease.IsLease(check))
             .Select(check => catalog.Describe(check with { CreateRevision = 0, ModRevision = 0 }));
 
     /// <exception cref="KvException">The client lacks the permission for the service.</exception>
@@ -54,7 +56,7 @@ internal sealed class ClientNode(CatalogNode node, ConsulCatalog catalog, Func<K
         if (FindService(id, Access.Write) is null)
         {
             RejectIfOnOtherNode("service", id, other =>
-                catalog.Records.Service(other, id) is { } found && catalog.CanRead(found)
+                catalog.Records.Service(other, id) is { } found && catalog.CanRead(found.Record)
             );
         }
 
@@ -68,7 +70,7 @@ internal sealed class ClientNode(CatalogNode node, ConsulCatalog catalog, Func<K
         if (check is null)
         {
             RejectIfOnOtherNode("check", id, other =>
-                catalog.Records.Check(other, id) is { } found && catalog.CanRead(found)
+                catalog.Records.Check(other, id) is { } found && catalog.CanRead(found.Record)
             );
         }
         else if (check.ServiceId.Length > 0)
@@ -89,7 +91,7 @@ internal sealed class ClientNode(CatalogNode node, ConsulCatalog catalog, Func<K
     /// </summary>
     private void RejectIfOnOtherNode(string kind, string id, Predicate<string> hasId)
     {
-        if (catalog.Records.Nodes.Any(other => catalog.IsAgentNode(other.Record) && hasId(other.Record.Name)))
+        if (catalog.Records.NodesWhere(other => catalog.IsAgentNode(other) && hasId(other.Name)).Any())
         {
             throw ConsulException.NotFound(
                 $"Unknown {kind} ID \"{id}\" on node \"{Name}\". Another host registered this ID: use "

@@ -38,14 +38,16 @@ internal sealed class ConsulCatalog(CallerView state, IEnumerable<MemberInfo> me
                 .Where(server => Records.Node(server.Key) is null)
                 .Select(server => server.Value.Node);
             return Records
-                .Nodes.Select(WithServerData)
-                .Concat(unstored)
-                .Where(node => CanRead(AclResource.Node, node.Record.Name))
+                .NodesWhere(node => CanRead(AclResource.Node, node.Name))
+                .Select(WithServerData)
+                .Concat(unstored.Where(node => CanRead(AclResource.Node, node.Record.Name)))
                 .OrderByName(node => node.Record.Name);
         }
     }
 
-    internal IEnumerable<Recorded<CatalogService>> Services => Records.Services.Concat(ServerServices).Where(CanRead);
+    /// <inheritdoc cref="CatalogView.ScanServices"/>
+    internal IEnumerable<Recorded<CatalogService>> ScannedServices =>
+        Records.ScanServices().Concat(ServerServices).Where(service => CanRead(service.Record));
 
     private IEnumerable<Recorded<CatalogService>> ServerServices =>
         _servers
@@ -77,12 +79,10 @@ internal sealed class ConsulCatalog(CallerView state, IEnumerable<MemberInfo> me
     internal bool CanRead(AclResource resource, string name) =>
         state.IsUnrestricted || state.Check(AclRule.KeyOf(resource, name)) == KvErrorCode.None;
 
-    internal bool CanRead(Recorded<CatalogService> service) => CanRead(AclResource.Service, service.Record.Name);
+    internal bool CanRead(CatalogService service) => CanRead(AclResource.Service, service.Name);
 
-    internal bool CanRead(Recorded<CatalogCheck> check) =>
-        check.Record.ServiceId.Length > 0
-            ? CanRead(AclResource.Service, check.Record.ServiceName)
-            : CanRead(AclResource.Node, check.Record.Node);
+    internal bool CanRead(CatalogCheck check) =>
+        check.ServiceId.Length > 0 ? CanRead(AclResource.Service, check.ServiceName) : CanRead(AclResource.Node, check.Node);
 
     /// <exception cref="KvException">The caller lacks the permission.</exception>
     internal void Demand(AclResource resource, string name = "", Access access = Access.Read) =>
@@ -100,14 +100,14 @@ internal sealed class ConsulCatalog(CallerView state, IEnumerable<MemberInfo> me
 
     internal IEnumerable<Recorded<CatalogService>> ServicesOf(string node)
     {
-        var services = Records.ServicesOf(node);
+        var services = Records.ServicesWhere(node, CanRead);
         if (_servers.ContainsKey(node))
         {
             var own = ServerServices.Where(service => ConsulNames.AreEqual(service.Record.Node, node));
             services = services.Concat(own).OrderByName(service => service.Record.Id);
         }
 
-        return services.Where(CanRead);
+        return services.Where(service => CanRead(service.Record));
     }
 
     /// <summary>Returns the instances of a service, ordered by node.</summary>
@@ -148,7 +148,7 @@ internal sealed class ConsulCatalog(CallerView state, IEnumerable<MemberInfo> me
 
     /// <summary>Returns the checks of a node and of its services.</summary>
     internal IEnumerable<Recorded<CatalogCheck>> ChecksOf(Recorded<CatalogNode> node) =>
-        WithSerfHealth(node, Records.ChecksOf(node.Record.Name).Concat(ServerChecks(node.Record.Name)).Where(CanRead));
+        WithSerfHealth(node, Records.ChecksWhere(node.Record.Name, CanRead).Concat(ServerChecks(node.Record.Name).Where(check => CanRead(check.Record))));
 
     internal NodeInfo Describe(Recorded<CatalogNode> node) => NodeInfo.From(node, datacenter);
 

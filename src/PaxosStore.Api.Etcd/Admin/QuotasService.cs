@@ -3,6 +3,7 @@ using PaxosStore.Api.Etcd.Calls;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Platform;
 using Paxosstorepb;
 
 namespace PaxosStore.Api.Etcd.Admin;
@@ -15,16 +16,33 @@ internal sealed class QuotasService(IKvStore store) : Quotas.QuotasBase
         Describe(await store.ReadAsync(ReadConsistency.Linearizable, context.CancellationToken));
 
     /// <inheritdoc/>
-    public override Task<QuotaList> Set(WireQuota request, ServerCallContext context)
+    public override async Task<QuotaList> Set(WireQuota request, ServerCallContext context)
     {
         var limit = new Footprint(request.LimitBytes, request.MemoryLimitBytes);
         var quota = new PrefixQuota(EntryWire.SpaceOf(request.Znodes), request.Prefix, request.Application, limit);
-        return RunAsync(new QuotaSetCommand(quota), context);
+        try
+        {
+            return await RunAsync(new QuotaSetCommand(quota), context);
+        }
+        catch (KvException e) when (e.Code == KvErrorCode.QuotaDoesNotFit)
+        {
+            throw new RpcException(new Status(StatusCode.FailedPrecondition, ExplainMisfit(limit, store.View.Division)));
+        }
     }
 
     /// <inheritdoc/>
     public override Task<QuotaList> Remove(QuotaRemoveRequest request, ServerCallContext context) =>
         RunAsync(new QuotaRemoveCommand(EntryWire.SpaceOf(request.Znodes), request.Prefix), context);
+
+    private static string ExplainMisfit(Footprint limit, StoreDivision division) =>
+        $"a quota of {Show(limit)} does not fit: the store holds {Show(division.Limit)}, the present quotas reserve "
+        + $"{Show(division.Reserved)}, and the data without a quota keeps "
+        + $"{Show(Footprint.Max(division.RestUsed, division.MinRest))}. So the quotas can grow by "
+        + $"{Show(Footprint.Max(division.Unreserved, default))}, less {Units.Size(StoreDivision.LeaseSpaceBytes)} for "
+        + "the leases of a new one. Choose a smaller size or --memory, lower another quota, or raise "
+        + "--quota-backend-bytes and the memory limit on every member";
+
+    private static string Show(Footprint size) => $"{Units.Size(size.Bytes)} ({Units.Size(size.MemoryBytes)} in memory)";
 
     private static QuotaList Describe(KvView view) =>
         new()
@@ -33,6 +51,11 @@ internal sealed class QuotasService(IKvStore store) : Quotas.QuotasBase
             StoreLimitBytes = view.Cluster.Settings.Limit.Bytes,
             StoreMemoryLimitBytes = view.Cluster.Settings.Limit.MemoryBytes,
             CompactsAutomatically = view.Cluster.Settings.Retention.IsAutomatic,
+            IsOvercommitted = view.IsOvercommitted,
+            RestBytes = view.Division.RestUsed.Bytes,
+            RestMemoryBytes = view.Division.RestUsed.MemoryBytes,
+            RestLimitBytes = view.Division.RestLimit.Bytes,
+            RestMemoryLimitBytes = view.Division.RestLimit.MemoryBytes,
         };
 
     private static WireUsage ToWire(PrefixUsage usage) =>

@@ -11,6 +11,8 @@ namespace PaxosStore.Cli.Commands;
 /// <summary>Commands that manage the quotas of prefixes.</summary>
 internal static class QuotaCommands
 {
+    private const long MinDefaultMemoryBytes = 2 << 20;
+
     internal static readonly Argument<string> Prefix = Symbols.Operand(
         "PREFIX",
         "The prefix as the API's clients see it, or the path of a znode."
@@ -18,27 +20,28 @@ internal static class QuotaCommands
     internal static readonly Argument<long> Size = Symbols.SizeOperand("SIZE", "The quota, such as 200MiB.");
     internal static readonly Option<long?> Memory = Symbols.Size(
         "--memory",
-        "The part of the quota that may be in memory (default: up to a quarter of the store's memory for keys, or "
-            + "the quota's share of the store if that is more)."
+        "The part of the quota that may be in memory (default: the same part as of the store, but at least 2MiB; "
+            + "all of it for znodes)."
     );
 
     private static readonly Option<string> Application = Symbols.Text(
         "--app",
         "NAME",
-        "The application's name, for warnings and metrics."
+        "The application's user or role. It always gets some leases, and warnings show its name."
     );
 
     internal static Command Create() =>
         CtlCommand.Group(
             "quota",
-            "Limit the size of prefixes.",
+            "Reserve and limit the space of prefixes.",
             CtlCommand.Online("list", "List the quotas and their usage.", ListAsync, []),
             CtlCommand.Online(
                 "set",
                 "Set or change the quota of a prefix.",
                 SetAsync,
                 [Prefix, Size, Memory, Application, AuthCommands.Api],
-                "A write beyond the quota is refused. Deletes always work. Prefixes must not overlap."
+                "A write within the quota passes, and one beyond it is refused. Deletes always work. Prefixes must not "
+                    + "overlap, and all quotas together must leave an eighth of the store."
             ),
             CtlCommand.Online("remove", "Remove a quota, and keep its keys.", RemoveAsync, [Prefix, AuthCommands.Api])
         );
@@ -61,11 +64,12 @@ internal static class QuotaCommands
         var quotas = store.Usages.Select(usage => FromWire(usage.Quota)).ToList();
         var old = quotas.Find(other => other.IsFor(space, prefix));
 
-        // Small values stay in memory, of which the store has far less than of disk. Without a second limit, an
-        // application could take all the memory while it is still well within its quota. A change of the quota keeps a
-        // higher limit that an operator has set.
-        var share = Math.Clamp((double)bytes / store.StoreLimitBytes, 0.25, 1);
-        var memory = Math.Max((long)(share * store.StoreMemoryLimitBytes), old?.Limit.MemoryBytes ?? 0);
+        // Small values stay in memory, of which the store has far less than of disk. A quota gets the same part of
+        // both, so quotas that fit the one fit the other. Small applications mostly have small values, and znodes are
+        // all in memory. A change of the quota keeps a higher limit that an operator has set.
+        var share = (long)((Int128)Math.Min(bytes, store.StoreLimitBytes) * store.StoreMemoryLimitBytes / store.StoreLimitBytes);
+        var usual = space == KeySpace.Znodes ? bytes : Math.Max(share, MinDefaultMemoryBytes);
+        var memory = Math.Max(usual, old?.Limit.MemoryBytes ?? 0);
         var limit = new Footprint(bytes, context.Get(Memory) ?? Math.Min(bytes, memory));
         var quota = new PrefixQuota(space, prefix, application ?? old?.Application ?? "", limit);
         if (quotas.Find(other => other != old && other.Overlaps(quota)) is { } overlapped)
@@ -79,7 +83,7 @@ internal static class QuotaCommands
         return (quota, old);
     }
 
-    /// <summary>Sets a quota, and warns if it can't protect the other applications.</summary>
+    /// <summary>Sets a quota, and warns if the store can't reserve its space.</summary>
     internal static async Task<QuotaRow> ApplyAsync(CommandContext context, PrefixQuota quota)
     {
         var wire = new WireQuota
@@ -122,6 +126,14 @@ internal static class QuotaCommands
             new("size", row => $"{Units.Size(row.Used)} of {Units.Size(row.Quota)}"),
             new("memory", row => $"{Units.Size(row.MemoryUsed)} of {Units.Size(row.MemoryQuota)}")
         );
+        if (store.Usages.Count > 0 && store.StoreLimitBytes < long.MaxValue)
+        {
+            context.Output.Warn(
+                $"the data without a quota takes {Units.Size(store.RestBytes)} of {Units.Size(store.RestLimitBytes)}, "
+                    + $"and {Units.Size(store.RestMemoryBytes)} of {Units.Size(store.RestMemoryLimitBytes)} in memory"
+            );
+        }
+
         WarnOfGaps(context, store);
         return Ctl.Success;
     }
@@ -171,14 +183,11 @@ internal static class QuotaCommands
 
     private static void WarnOfGaps(CommandContext context, QuotaList store)
     {
-        var bytes = store.Usages.Sum(usage => (double)usage.Quota.LimitBytes);
-        var memory = store.Usages.Sum(usage => (double)usage.Quota.MemoryLimitBytes);
-        if (bytes > store.StoreLimitBytes || memory > store.StoreMemoryLimitBytes)
+        if (store.IsOvercommitted)
         {
             context.Output.Warn(
-                $"warning: the quotas add up to {Units.Size(bytes)} with {Units.Size(memory)} in memory, but the store "
-                    + $"holds {Units.Size(store.StoreLimitBytes)} with {Units.Size(store.StoreMemoryLimitBytes)}, "
-                    + "so the applications can still fill it together"
+                "warning: the quotas no longer fit into the store, so they reserve nothing; 'paxosctl doctor' says "
+                    + "what to change"
             );
         }
 

@@ -229,7 +229,9 @@ internal static class StorageChecks
     {
         const string RaiseBoth = "raise --quota-backend-bytes and the memory limit on every member.";
         var (used, max) = (Units.Size(part.Used), Units.Size(part.Max));
-        var isMemory = part.Kind == LimitKind.PrefixMemory;
+        var isMemory = part.Kind is LimitKind.PrefixMemory or LimitKind.RestMemory or LimitKind.ReservedMemory;
+        var (unit, option) = isMemory ? (" of memory", " --memory") : ("", "");
+        var raise = $"raise {(isMemory ? "the memory limit" : "--quota-backend-bytes")} on every member.";
         return part.Kind switch
         {
             LimitKind.Leases => Problem(
@@ -242,10 +244,25 @@ internal static class StorageChecks
                 $"Consul's catalog takes {used} of its share of {max}",
                 $"Remove unused services, sessions and tokens, or {RaiseBoth}"
             ),
+            LimitKind.RestBytes or LimitKind.RestMemory => Problem(
+                $"the data without a quota takes {used} of the {max}{unit} that the quotas leave",
+                $"Delete such data, lower a quota with 'paxosctl quota set{option}', or {raise}"
+            ) with
+            {
+                Command = "paxosctl quota list",
+            },
+            LimitKind.ReservedBytes or LimitKind.ReservedMemory => Problem(
+                $"the quotas and the data without one need {used}{unit}, but the store has {max}, so the quotas "
+                    + "reserve nothing",
+                $"Lower the quotas by {Units.Size(part.Used - part.Max)} with 'paxosctl quota set{option}', or {raise}"
+            ) with
+            {
+                Command = "paxosctl quota list",
+            },
             _ => Problem(
                 $"{part.Name ?? "a prefix"} takes {used} of its {(isMemory ? "memory quota" : "quota")} of {max}"
                     + (part.HasRefused ? ", which has refused a write" : ""),
-                $"Raise the quota with 'paxosctl quota set{(isMemory ? " --memory" : "")}', or delete keys that its "
+                $"Raise the quota with 'paxosctl quota set{option}', or delete keys that its "
                     + "application no longer uses."
             ) with
             {
@@ -279,6 +296,14 @@ internal static class StorageChecks
         if (alarm.Kind == AlarmKind.NoSpace && (state.IsAlmostFull || state.IsShortOfMemory))
         {
             return AdviseOnSpace(cluster, state, NoSpace);
+        }
+
+        var rest = cluster
+            .Observations.SelectMany(seen => seen.NearLimits ?? [])
+            .FirstOrDefault(part => part.Kind is LimitKind.RestBytes or LimitKind.RestMemory or LimitKind.ReservedBytes or LimitKind.ReservedMemory);
+        if (alarm.Kind == AlarmKind.NoSpace && rest is not null)
+        {
+            return AdviseOnLimit(rest) with { Message = $"{NoSpace} outside the quotas" };
         }
 
         var named = cluster.Members.Where(member => member.Id == alarm.MemberId).ToList();

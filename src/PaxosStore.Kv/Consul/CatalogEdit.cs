@@ -32,6 +32,7 @@ internal sealed class CatalogEdit
     private long _cachedBytes;
     private long _largestCachedBytes;
     private bool _isIncomplete;
+    private (long Id, string? Owner) _newSession;
 
     public CatalogEdit(KvState state)
         : this(state.Store.Reader, state.Auth.Apis, state.Budget) => _state = state;
@@ -109,7 +110,8 @@ internal sealed class CatalogEdit
         {
             if (deadline is { } until)
             {
-                State.Store.Leases.Set(id, until, State.LogTime, LeaseEnding.Catalog);
+                var owner = id == _newSession.Id ? _newSession.Owner : null;
+                State.Store.Leases.Set(id, until, State.LogTime, LeaseEnding.Catalog, owner);
             }
             else
             {
@@ -369,8 +371,9 @@ internal sealed class CatalogEdit
     // Sessions and locks.
 
     /// <summary>Creates a session. Its node and checks must exist.</summary>
-    public void Begin(CatalogSession session)
+    public void Begin(CatalogSession session, string? owner)
     {
+        _newSession = (session.Id, owner);
         _leases[session.Id] = DeadlineOf(session);
         Write(CatalogKeys.Session(session.Id), session.Write, session.Id);
         foreach (var binding in session.Bindings)
@@ -492,8 +495,8 @@ internal sealed class CatalogEdit
             return;
         }
 
-        // The "TTL expired" text makes the record larger, and the quota cannot refuse an expiry. So once the quota's
-        // reserve runs low, the check keeps its old output.
+        // The "TTL expired" text makes the record larger, and the quota cannot refuse an expiry. So in a full store,
+        // the check keeps its old output.
         var output =
             !State.Quota.AllowsCheckOutput ? check.Output
             : check.Output.Length == 0 ? "TTL expired"

@@ -22,8 +22,6 @@ public sealed record CatalogTxnCommand(ImmutableArray<ConsulOp> Ops) : KvCommand
     internal static CatalogTxnCommand Read(ref ByteReader reader) =>
         new(reader.List<ConsulOp>(static (ref r) => r.Flag() ? ConsulKvOp.Read(ref r) : CatalogOp.Read(ref r)));
 
-    internal override bool LeavesKeysBehind(KvState state) => ConsulTxnCommand.HasCreatedLastingLock(state);
-
     internal override void Write(ByteWriter writer) =>
         writer.Byte(Tag).List(Ops, static (w, op) => op.Write(w.Flag(op is ConsulKvOp)));
 

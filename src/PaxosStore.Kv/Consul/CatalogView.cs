@@ -15,6 +15,8 @@ public sealed record Recorded<T>(T Record, long CreateRevision, long ModRevision
 /// <param name="view">The state.</param>
 public sealed class CatalogView(KvView view)
 {
+    private const int KeptTextBytes = 96;
+
     /// <summary>All nodes.</summary>
     public IEnumerable<Recorded<CatalogNode>> Nodes => All(CatalogKeys.Of(CatalogKeys.Nodes), CatalogNode.Read);
 
@@ -208,6 +210,38 @@ public sealed class CatalogView(KvView view)
     /// <summary>A session, or null.</summary>
     public Recorded<CatalogSession>? Session(long id) => Find(CatalogKeys.Session(id), CatalogSession.Read);
 
+    /// <summary>Returns the nodes that a reader selects.</summary>
+    public IEnumerable<Recorded<CatalogNode>> NodesWhere(Func<CatalogNode, bool> selects) =>
+        Where(CatalogKeys.Of(CatalogKeys.Nodes), CatalogNode.Read, selects);
+
+    /// <summary>Returns the services that a reader selects.</summary>
+    public IEnumerable<Recorded<CatalogService>> ServicesWhere(Func<CatalogService, bool> selects) =>
+        Where(CatalogKeys.Of(CatalogKeys.Services), CatalogService.Read, selects);
+
+    /// <summary>Returns the services of a node that a reader selects.</summary>
+    public IEnumerable<Recorded<CatalogService>> ServicesWhere(string node, Func<CatalogService, bool> selects) =>
+        Where(CatalogKeys.Of(CatalogKeys.Services, node), CatalogService.Read, selects);
+
+    /// <summary>Returns the checks of a node and of its services that a reader selects.</summary>
+    public IEnumerable<Recorded<CatalogCheck>> ChecksWhere(string node, Func<CatalogCheck, bool> selects) =>
+        Where(CatalogKeys.Of(CatalogKeys.Checks, node), CatalogCheck.Read, selects);
+
+    /// <summary>Returns the sessions that a reader selects.</summary>
+    public IEnumerable<Recorded<CatalogSession>> SessionsWhere(Func<CatalogSession, bool> selects) =>
+        Where(CatalogKeys.Of(CatalogKeys.Sessions), CatalogSession.Read, selects);
+
+    /// <summary>Returns the prepared queries that a reader selects.</summary>
+    public IEnumerable<Recorded<PreparedQuery>> QueriesWhere(Func<PreparedQuery, bool> selects) =>
+        Where(CatalogKeys.Of(CatalogKeys.Queries), PreparedQuery.Read, selects);
+
+    /// <summary>Enumerates all services for a reader that keeps none, and calls <see cref="Keep"/> for a part.</summary>
+    public IEnumerable<Recorded<CatalogService>> ScanServices() =>
+        view.Under(CatalogKeys.Of(CatalogKeys.Services))
+            .Select(version => Of(version, CatalogService.Read, keeps: static _ => false, out _));
+
+    /// <summary>Charges a string that a reader keeps of a scanned record, with its entry in a set.</summary>
+    public void Keep(string text) => view.Reader.Budget?.Charge(KeptTextBytes + (4L * (text?.Length ?? 0)), 0);
+
     /// <summary>The services of a node.</summary>
     public IEnumerable<Recorded<CatalogService>> ServicesOf(string node) =>
         All(CatalogKeys.Of(CatalogKeys.Services, node), CatalogService.Read);
@@ -336,11 +370,31 @@ public sealed class CatalogView(KvView view)
     private IEnumerable<Recorded<T>> All<T>(byte[] prefix, ByteReader.Item<T> read) =>
         view.Under(prefix).Select(version => Of(version, read));
 
-    private Recorded<T> Of<T>(KeyVersion version, ByteReader.Item<T> read)
+    /// <summary>Returns some records of a table, and charges memory only for those.</summary>
+    /// <remarks>
+    /// If all decoded records counted, one application's large services would make every list of services too large,
+    /// also for the readers that may not see them.
+    /// </remarks>
+    private IEnumerable<Recorded<T>> Where<T>(byte[] prefix, ByteReader.Item<T> read, Func<T, bool> selects)
+    {
+        foreach (var version in view.Under(prefix))
+        {
+            var found = Of(version, read, selects, out var isSelected);
+            if (isSelected)
+            {
+                yield return found;
+            }
+        }
+    }
+
+    private Recorded<T> Of<T>(KeyVersion version, ByteReader.Item<T> read) => Of(version, read, static _ => true, out _);
+
+    private Recorded<T> Of<T>(KeyVersion version, ByteReader.Item<T> read, Func<T, bool> keeps, out bool isKept)
     {
         var reader = new ByteReader(version.Value.Read());
         var record = read(ref reader);
-        view.Reader.ChargeDecoding(version, reader.TextCount);
+        isKept = keeps(record);
+        view.Reader.ChargeDecoding(version, reader.TextCount, isKept);
         return new Recorded<T>(record, version.CreateRevision, version.ModRevision);
     }
 }

@@ -18,15 +18,6 @@ public sealed record ConsulTxnCommand(ImmutableArray<ConsulKvOp> Ops) : KvComman
 
     internal static ConsulTxnCommand Read(ref ByteReader reader) => new(reader.List(ConsulKvOp.Read));
 
-    internal override bool LeavesKeysBehind(KvState state) => HasCreatedLastingLock(state);
-
-    /// <summary>Returns whether the running command has created a key whose session only releases it.</summary>
-    internal static bool HasCreatedLastingLock(KvState state) =>
-        state
-            .Store.FindCreated()
-            .Where(static key => key.Lease != 0 && key.Key[0] == (byte)KeySpace.User)
-            .Any(key => new CatalogEdit(state).Session(key.Lease) is { DeletesKeys: false });
-
     internal override void Write(ByteWriter writer) => writer.Byte(Tag).List(Ops, static (w, op) => op.Write(w));
 
     internal override IEnumerable<ValueComparison> FindValueComparisons(ApiSettings apis) =>

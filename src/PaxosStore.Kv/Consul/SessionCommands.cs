@@ -28,6 +28,10 @@ public sealed record SessionCreateCommand(CatalogSession Session, CatalogNode? N
     internal override bool IsAllowed(CatalogRights rights) =>
         rights.Write(AclResource.Session, Session.Node) && (Node is null || rights.Rename(Node));
 
+    internal override bool UsesLeaseSpace(KvState state) =>
+        FindApplication(state) is { } application
+        && state.Store.Leases.GetHolding(application).ConsulSessions < Costs.FirstSessions;
+
     internal override KvResult Change(CatalogEdit edit)
     {
         if (Node is not null && edit.Node(Session.Node) is null)
@@ -65,9 +69,22 @@ public sealed record SessionCreateCommand(CatalogSession Session, CatalogNode? N
         }
 
         var session = Session with { Id = edit.NewLease() };
-        edit.Begin(session);
+        edit.Begin(session, FindApplication(edit.State) ?? edit.State.Store.Leases.Grantee);
         var error = edit.Validate();
         return error == KvErrorCode.None ? new SessionResult(session) : new RefusedResult(error);
+    }
+
+    /// <summary>Each token is a user of its own, so its role tells to which application it belongs.</summary>
+    private string? FindApplication(KvState state)
+    {
+        var quotas = state.Store.Quotas;
+        if (quotas.All.IsEmpty || state.Auth.Users.GetValueOrDefault(Caller?.User ?? "") is not { } user)
+        {
+            return null;
+        }
+
+        state.Budget.Record(user.Roles.Length);
+        return user.Roles.Prepend(user.Name).FirstOrDefault(quotas.HasApplication);
     }
 }
 

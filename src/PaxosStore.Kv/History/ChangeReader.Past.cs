@@ -33,7 +33,7 @@ public sealed partial class ChangeReader
                 sum = default;
             }
 
-            if (!filter.MatchesKind(past.IsDelete, past.IsHeartbeat) || past.UnixMs < sinceUnixMs)
+            if (past.HasLostKey || !filter.MatchesKind(past.IsDelete, past.IsHeartbeat) || past.UnixMs < sinceUnixMs)
             {
                 continue;
             }
@@ -53,11 +53,11 @@ public sealed partial class ChangeReader
     }
 
     private static KeySelector Within(KeyRange[] ranges) =>
-        key =>
+        (key, isStart) =>
         {
             foreach (var range in ranges)
             {
-                if (range.Contains(key))
+                if (range.Contains(key) || (isStart && range.Start.Span.StartsWith(key)))
                 {
                     return true;
                 }
@@ -111,6 +111,9 @@ public sealed partial class ChangeReader
         // Full history files drop some old values to free space. The listing of a key stops at the first such value,
         // and this set holds the keys that have stopped.
         var ended = new HashSet<byte[]>(KeyEquality.Instance);
+
+        // Those files also drop the ends of long keys. The listing then stops for all keys with the same start.
+        var endedStarts = new HashSet<byte[]>(KeyEquality.Instance).GetAlternateLookup<ReadOnlySpan<byte>>();
         var wanted = new RevisionRange(Reach.Start, view.CompactRevision);
         if (!filter.IsPrefix && Find(filter.Space!.Value, filter.Name, view.CompactRevision) is { } live)
         {
@@ -119,6 +122,16 @@ public sealed partial class ChangeReader
 
         foreach (var (block, past) in FindPast(filter, () => wanted))
         {
+            if (past.HasLostKey && endedStarts.Set.Add(past.Key.ToArray()))
+            {
+                view.Reader.Budget?.Charge(IReadBudget.RecordBytes, 0);
+            }
+
+            if (past.Key.Length >= ThinnedBlock.MaxKeyBytes && endedStarts.Contains(past.Key.Span[..ThinnedBlock.MaxKeyBytes]))
+            {
+                continue;
+            }
+
             var outline = past.ToOutline();
             if (EntryNames.Of(outline) is not { } name || !filter.Matches(name.Span) || ended.Contains(outline.Key))
             {
@@ -188,7 +201,7 @@ public sealed partial class ChangeReader
             }
             else
             {
-                Files.ReadEvents(block, revisions, _ => true).ForEach(past => search.Add(past.Revision, past.UnixMs));
+                Files.ReadEvents(block, revisions, (_, _) => true).ForEach(past => search.Add(past.Revision, past.UnixMs));
             }
         }
     }
@@ -224,6 +237,11 @@ public sealed partial class ChangeReader
         var only = new RevisionRange(revision - 1, revision);
         foreach (var (block, past) in FindPast(filter, () => only))
         {
+            if (past.HasLostKey)
+            {
+                throw new KvException(KvErrorCode.HistoryThinned);
+            }
+
             var outline = past.ToOutline();
             view.Reader.Budget?.Charge((2 * IReadBudget.RecordBytes) + (4 * past.Key.Length), 0);
             if (EntryNames.Of(outline) is not { } name || !filter.Matches(name.Span) || !seen.Add(outline.Key))
@@ -241,8 +259,14 @@ public sealed partial class ChangeReader
         }
 
         var lookup = keys.GetAlternateLookup<ReadOnlySpan<byte>>();
+        var starts = keys.Where(key => key.Length > ThinnedBlock.MaxKeyBytes)
+            .Select(key => key[..ThinnedBlock.MaxKeyBytes])
+            .ToHashSet(KeyEquality.Instance)
+            .GetAlternateLookup<ReadOnlySpan<byte>>();
         var space = KeyRange.Prefix(new[] { (byte)filter.Space!.Value });
-        return (For(Files.Rewind(revision - 1, [space], lookup.Contains, long.MaxValue).View), names);
+        return (For(Files.Rewind(revision - 1, [space], Selects, long.MaxValue).View), names);
+
+        bool Selects(ReadOnlySpan<byte> key, bool isStart) => (isStart ? starts : lookup).Contains(key);
     }
 
     private ChangeReader For(KvView past) => new(past, caller, znodeIds) { Present = Present };

@@ -21,7 +21,11 @@ internal readonly record struct CompactedEvent(
     bool IsHeartbeat,
     KeyVersion? Replaced,
     Author? Author
-);
+)
+{
+    /// <inheritdoc cref="PastEvent.HasLostKey"/>
+    public bool HasLostKey { get; init; }
+}
 
 /// <summary>The events of one compaction, still in memory. It is immutable, and encodes its blocks on demand.</summary>
 public sealed class CompactedRun : IHistoryRun
@@ -118,11 +122,12 @@ public sealed class CompactedRun : IHistoryRun
         var first = _events[start];
         var (minKey, maxKey) = (first.Key, first.Key);
         var (minUnixMs, maxUnixMs) = (first.UnixMs, first.UnixMs);
-        var valueBytes = new Dictionary<string, int>();
+        var authorBytes = new Dictionary<string, int>();
         foreach (var next in _events.AsSpan(start..end))
         {
             var author = MainAuthor.NameOf(next.Author);
-            valueBytes[author] = valueBytes.GetValueOrDefault(author) + GetValue(next).Length;
+            var bytes = GetValue(next).Length + Math.Max(0, next.Key.Length - ThinnedBlock.MaxKeyBytes);
+            authorBytes[author] = authorBytes.GetValueOrDefault(author) + bytes;
             minKey = next.Key.AsSpan().SequenceCompareTo(minKey) < 0 ? next.Key : minKey;
             maxKey = next.Key.AsSpan().SequenceCompareTo(maxKey) > 0 ? next.Key : maxKey;
             minUnixMs = Math.Min(minUnixMs, next.UnixMs);
@@ -130,11 +135,11 @@ public sealed class CompactedRun : IHistoryRun
         }
 
         var keys = new KeyRange(Clip(minKey), KeyRange.After(Clip(maxKey).Span));
-        var main = valueBytes.MaxBy(author => author.Value);
+        var main = authorBytes.MaxBy(author => author.Value);
         var lastRevision = _events[end - 1].Revision;
         return new BlockSummary(revisions, first.Revision, lastRevision, minUnixMs, maxUnixMs, keys, _logTime)
         {
-            MainAuthor = new MainAuthor(main.Key, main.Value, IsAlone: valueBytes.Count == 1),
+            MainAuthor = new MainAuthor(main.Key, main.Value, IsAlone: authorBytes.Count == 1),
         };
 
         static ReadOnlyMemory<byte> Clip(byte[] key) => key.AsMemory(0, Math.Min(key.Length, MaxSummaryKeyBytes));

@@ -16,6 +16,9 @@ internal struct PastEvent
     public bool IsDelete;
     public bool IsHeartbeat;
 
+    /// <summary>Whether <see cref="Key"/> is only the start of the key; see <see cref="ThinnedBlock"/>.</summary>
+    public bool HasLostKey;
+
     // The fields of the version that this event replaced. _version is 0 if the event created the key.
     private long _version;
     private long _modRevision;
@@ -35,9 +38,11 @@ internal struct PastEvent
 
     /// <summary>Returns whether a block lacks the value that this event of it has replaced.</summary>
     public readonly bool HasLostValue(HistoryBlock block) =>
-        _valueLength > 0
-        && block.Summary.MainAuthor is { HasLostValues: true } main
-        && main.Name == MainAuthor.NameOf(Author);
+        HasLostKey || (_valueLength > 0 && IsThinnedIn(block));
+
+    /// <summary>Returns whether a block was thinned at the cost of this event's author.</summary>
+    public readonly bool IsThinnedIn(HistoryBlock block) =>
+        block.Summary.MainAuthor is { HasLostValues: true } main && main.Name == MainAuthor.NameOf(Author);
 
     /// <summary>Overwrites the replaced value with zeros, among the values of the block.</summary>
     public readonly void ClearValue(Span<byte> values) => values.Slice(_valueOffset, _valueLength).Clear();
@@ -55,7 +60,7 @@ internal struct PastEvent
         var (key, revision, unixMs, isDelete, isHeartbeat, replaced, author) = next;
         var hasNewAuthor = author is not null && author != last?.Author;
         writer
-            .Flags(isDelete, isHeartbeat, replaced is not null, author is not null, hasNewAuthor)
+            .Flags(isDelete, isHeartbeat, replaced is not null, author is not null, hasNewAuthor, next.HasLostKey)
             .Signed(revision - (last?.Revision ?? 0))
             .Signed(unixMs - (last?.UnixMs ?? 0))
             .Bytes(key);
@@ -86,11 +91,12 @@ internal struct PastEvent
         var author = ReadOnlyMemory<byte>.Empty;
         while (reader.Remaining > 0)
         {
-            var flags = reader.Flags(5);
+            var flags = reader.Flags(6);
             last = new PastEvent
             {
                 IsDelete = (flags & 1) != 0,
                 IsHeartbeat = (flags & 2) != 0,
+                HasLostKey = (flags & 32) != 0,
                 Revision = last.Revision + reader.Signed(),
                 UnixMs = last.UnixMs + reader.Signed(),
                 Key = reader.Bytes(),
@@ -103,7 +109,7 @@ internal struct PastEvent
                 last.ReadReplaced(ref reader);
             }
 
-            if (last.Revision > revisions.After && last.Revision <= revisions.Through && selects(last.Key.Span))
+            if (last.Revision > revisions.After && last.Revision <= revisions.Through && selects(last.Key.Span, last.HasLostKey))
             {
                 // Decoding an author allocates, so only a selected event gets one.
                 last.Author ??= (flags & 8) != 0 ? ByteCodec.Decode(author, Author.Read) : null;
@@ -153,4 +159,6 @@ internal struct PastEvent
 }
 
 /// <summary>Returns whether a query wants the events of an internal key.</summary>
-internal delegate bool KeySelector(ReadOnlySpan<byte> key);
+/// <param name="key">The key.</param>
+/// <param name="isStart">Whether the event may be that of any longer key with this start.</param>
+internal delegate bool KeySelector(ReadOnlySpan<byte> key, bool isStart);

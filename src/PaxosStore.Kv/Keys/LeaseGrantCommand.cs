@@ -20,6 +20,17 @@ public sealed record LeaseGrantCommand(long Id, long TtlSeconds) : KvCommand
 
     internal override KvErrorCode Check(in Authorizer caller) => caller.CheckUser();
 
+    internal override bool IsShortLived(KvState state) => TtlSeconds <= Costs.MaxShortTtlSeconds;
+
+    internal override bool UsesLeaseSpace(KvState state)
+    {
+        var leases = state.Store.Leases;
+        return leases.Grantee is { } user
+            && state.Store.Quotas.HasApplication(user)
+            && leases.GetHolding(user) is var held
+            && held.ClientLeases - held.KeyTtls < Costs.FirstLeases;
+    }
+
     internal override KvResult Apply(KvState state)
     {
         if (Id != 0 && state.Store.Leases.Contains(Id))
@@ -27,7 +38,7 @@ public sealed record LeaseGrantCommand(long Id, long TtlSeconds) : KvCommand
             return new RefusedResult(KvErrorCode.LeaseExists);
         }
 
-        if (!state.Quota.AdmitsLeases(1))
+        if (!state.Quota.AdmitsLeases(1) && !UsesLeaseSpace(state))
         {
             return new RefusedResult(KvErrorCode.ShareExceeded);
         }

@@ -99,8 +99,7 @@ public sealed record PutOp(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value)
             transaction.ChargeCopy(stored);
         }
 
-        // A holder may write its key again while the lease table is full, because the old lease ends.
-        if (TtlSeconds > 0 && !ReplacesLease(transaction.Store))
+        if (TtlSeconds > 0 && NeedsShareOfLeases(transaction.Store))
         {
             transaction.AddedLeases++;
         }
@@ -135,9 +134,16 @@ public sealed record PutOp(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value)
     private static long ReadTtl(ref ByteReader reader) =>
         reader.Signed() is not 0 and var seconds ? seconds : throw ByteReader.Malformed("TTL of a put is zero");
 
-    private bool ReplacesLease(MvccStore store) =>
-        store.Find(KeyRange.InternalKey(Space, Key.Span)) is { } current
-        && store.Leases.Table.GetValueOrDefault(current.Lease) is { EndsWithKeys: true, Keys.Count: 1 };
+    /// <summary>
+    /// Returns whether the share of leases must have space for the key's new lease. Under a quota, the key pays for it.
+    /// A holder may also write its key again, because the old lease ends.
+    /// </summary>
+    private bool NeedsShareOfLeases(MvccStore store)
+    {
+        var key = KeyRange.InternalKey(Space, Key.Span);
+        var lease = store.Leases.Table.GetValueOrDefault(store.Find(key)?.Lease ?? 0);
+        return store.Quotas.IndexOf(key) < 0 && lease is not { EndsWithKeys: true, Keys.Count: 1 };
+    }
 }
 
 /// <summary>The result of <see cref="PutOp"/>.</summary>

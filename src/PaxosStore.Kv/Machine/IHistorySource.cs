@@ -87,7 +87,7 @@ public readonly record struct BlockSummary(
     TimeSpan LogTime
 )
 {
-    /// <summary>Gets the author with the most replaced values, or null if the block has no event.</summary>
+    /// <summary>Gets the author that a thinning would take the most from, or null if the block has no event.</summary>
     public MainAuthor? MainAuthor { get; init; }
 
     /// <summary>Returns the summary of a block that has no event.</summary>
@@ -99,12 +99,12 @@ public readonly record struct BlockSummary(
         Keys.Contains(range.Start.Span) || (!range.IsSingle && range.Contains(Keys.Start.Span));
 }
 
-/// <summary>The author whose changes have replaced the most bytes in a <see cref="HistoryBlock"/>.</summary>
+/// <summary>The author whose replaced values and long keys take the most bytes in a <see cref="HistoryBlock"/>.</summary>
 /// <param name="Name">The user, or the address of a client without a name.</param>
-/// <param name="ValueBytes">The size of the values that its changes have replaced.</param>
+/// <param name="Bytes">The size of the values that its changes have replaced, and of the ends of its long keys.</param>
 /// <param name="IsAlone">Whether it has made all changes of the block.</param>
-/// <param name="HasLostValues">Whether the block has zeros in place of those values, to save space.</param>
-public sealed record MainAuthor(string Name, int ValueBytes, bool IsAlone, bool HasLostValues = false)
+/// <param name="HasLostValues">Whether the block lacks those bytes, to save space.</param>
+public sealed record MainAuthor(string Name, int Bytes, bool IsAlone, bool HasLostValues = false)
 {
     /// <summary>A user is one author through all its addresses and APIs.</summary>
     internal static string NameOf(Author? author) =>

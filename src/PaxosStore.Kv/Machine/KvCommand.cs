@@ -1,5 +1,4 @@
 using PaxosStore.Kv.Auth;
-using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Machine;
@@ -87,15 +86,14 @@ public abstract record KvCommand
     /// </summary>
     internal virtual IEnumerable<ValueComparison> FindValueComparisons(ApiSettings apis) => [];
 
-    /// <summary>Returns whether a key that the command has created is data that no lease will free.</summary>
-    internal virtual bool IsPermanent(KeyVersion created) => created.Lease == 0;
+    /// <summary>Returns whether all that the running command has created ends with a short lease or a session.</summary>
+    internal virtual bool IsShortLived(KvState state) =>
+        state.Store.FindCreated().All(key => state.Store.Leases.IsShort(key.Lease));
 
-    /// <summary>Returns whether the command has just created a leased key that stays when its lease ends.</summary>
-    /// <remarks>
-    /// Such a key leaves its owner's holding without freeing its space. A client that locks and releases ever new keys
-    /// would always hold little, and would so be allowed to fill the whole reserve.
-    /// </remarks>
-    internal virtual bool LeavesKeysBehind(KvState state) => false;
+    /// <summary>
+    /// Returns whether the command would open one of the first leases or sessions of an application with a quota.
+    /// </summary>
+    internal virtual bool UsesLeaseSpace(KvState state) => false;
 
     /// <summary>Authorizes the caller. By default, the <c>root</c> role is required.</summary>
     internal virtual KvErrorCode Check(in Authorizer caller) => caller.CheckAdmin();

@@ -253,7 +253,9 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
     private KvResult ApplyWithinQuota(KvCommand command)
     {
         var limitBytes = Quota.WriteLimitBytes;
-        var before = new Savepoint(Store.Save(limitBytes), Auth, Cluster, Members, Alarms, Quota.Charged);
+        var before = new Savepoint(Store.Save(limitBytes), Auth, Cluster, Members, Alarms);
+        var usage = Quota.Usage;
+        var usesLeaseSpace = command.UsesLeaseSpace(this);
         Budget.Reset(limitBytes);
         KvResult result;
         try
@@ -275,12 +277,8 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
             return new RefusedResult(KvErrorCode.TooCostly);
         }
 
-        // An exempt command can bring a stopped timer back. If its bytes paid for other data meanwhile, a client could
-        // repeat both steps and grow a full store without limit.
-        var stoppedTimers = Footprint.InMemory(Math.Max(0, before.Store.TimerBytes - Store.TimerBytes));
-        var growth = Quota.Charged - before.Charged + stoppedTimers;
-        var catalogGrowth = Store.CatalogBytes - before.Store.CatalogBytes;
-        var error = writtenBytes == 0 ? KvErrorCode.None : Quota.Check(command, growth, catalogGrowth);
+        var growth = Quota.Usage.Since(usage);
+        var error = writtenBytes == 0 ? KvErrorCode.None : Quota.Check(command, growth, usesLeaseSpace);
         if (error == KvErrorCode.None)
         {
             return result;
@@ -310,7 +308,6 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
         AuthState Auth,
         ClusterMetadata Cluster,
         ImmutableSortedDictionary<ulong, MemberAttributes> Members,
-        ImmutableSortedSet<AlarmInfo> Alarms,
-        Footprint Charged
+        ImmutableSortedSet<AlarmInfo> Alarms
     );
 }

@@ -14,6 +14,7 @@ public sealed class KvView
     private readonly ImmutableSortedDictionary<ulong, MemberAttributes> _members;
     private readonly ImmutableSortedSet<AlarmInfo> _alarms;
     private readonly ImmutableDictionary<int, Footprint> _refused;
+    private readonly ImmutableDictionary<int, long> _surcharges;
     private readonly UInt128 _sum;
     private MvccReader _reader;
 
@@ -32,6 +33,9 @@ public sealed class KvView
         _sum = store.Sum + store.Leases.Sum + state.Auth.Sum + store.Quotas.Hash;
         Quotas = store.Quotas;
         _refused = store.Prefixes.Refused;
+        _surcharges = store.Prefixes.Surcharges;
+        Division = state.Quota.Division;
+        IsOvercommitted = state.Quota.IsOvercommitted;
         LeaseHoldings = store.Leases.Holdings;
         MaxClientLeases = state.Quota.MaxClientLeases;
         CatalogBytes = store.CatalogBytes;
@@ -116,6 +120,12 @@ public sealed class KvView
 
     /// <summary>The most leases of etcd's API. A caller may hold as many as stay free.</summary>
     public long MaxClientLeases { get; }
+
+    /// <summary>The space of the quotas, and that of all other data.</summary>
+    public StoreDivision Division { get; }
+
+    /// <summary>Whether the store's limits have become too small for its quotas, which then reserve nothing.</summary>
+    public bool IsOvercommitted { get; }
 
     /// <summary>The size of Consul's catalog in bytes, with its sessions and ACLs.</summary>
     public long CatalogBytes { get; }
@@ -206,7 +216,8 @@ public sealed class KvView
         PrefixUsage Describe(PrefixQuota quota, int index)
         {
             var refused = _refused.GetValueOrDefault(index);
-            return new PrefixUsage(quota, used[index], !refused.Fits(quota.Limit - used[index] - refused));
+            var usage = used[index] + Footprint.InMemory(_surcharges.GetValueOrDefault(index));
+            return new PrefixUsage(quota, usage, !refused.Fits(quota.Limit - usage - refused));
         }
     }
 

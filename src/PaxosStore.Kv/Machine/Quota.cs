@@ -9,7 +9,7 @@ internal enum QuotaRule
 {
     /// <summary>
     /// The command's writes must stay within the limit of one command, and fit into the quota. Only a small write that
-    /// creates nothing permanent may use the reserve.
+    /// creates nothing long-lived may use the reserve.
     /// </summary>
     Limited,
 
@@ -26,10 +26,39 @@ internal enum QuotaRule
     Exempt,
 }
 
+/// <summary>The sizes that the limits of the store bound, or their growth by one command.</summary>
+/// <param name="Store">See <see cref="Quota.Charged"/>.</param>
+/// <param name="Rest">See <see cref="StoreDivision.RestUsed"/>.</param>
+/// <param name="CatalogBytes">Consul's catalog.</param>
+/// <param name="TimerBytes">The timers outside all quotas.</param>
+internal readonly record struct StoreUsage(Footprint Store, Footprint Rest, long CatalogBytes, long TimerBytes)
+{
+    /// <summary>Returns the growth since an earlier usage. Timers that have stopped pay for nothing.</summary>
+    /// <remarks>
+    /// An exempt command can bring a stopped timer back. If its bytes paid for other data meanwhile, a client could
+    /// repeat both steps and grow a full store without limit.
+    /// </remarks>
+    public StoreUsage Since(StoreUsage before)
+    {
+        var stopped = Footprint.InMemory(Math.Max(0, before.TimerBytes - TimerBytes));
+        return new StoreUsage(
+            Store - before.Store + stopped,
+            Rest - before.Rest + stopped,
+            CatalogBytes - before.CatalogBytes,
+            TimerBytes - before.TimerBytes
+        );
+    }
+}
+
 /// <summary>
 /// Enforces the cluster's two limits: the quota, which the disks bound, and the memory. Its decisions depend only on
 /// the replicated state, so all members reject the same commands and compact the same revisions.
 /// </summary>
+/// <remarks>
+/// A key under a prefix quota counts only against that quota. All other data shares the rest; see
+/// <see cref="StoreDivision"/>. These parts add up to the store, so its own limits need a check only while the sum
+/// does not hold: if history counts too, or if the limits have fallen.
+/// </remarks>
 internal readonly struct Quota(KvState state)
 {
     /// <summary>The size of live keys, leases, users, roles and readable history.</summary>
@@ -38,6 +67,27 @@ internal readonly struct Quota(KvState state)
     /// <summary>The size that counts against the limits. With automatic compaction, history does not.</summary>
     public Footprint Charged => Live + (CompactsAutomatically ? default : state.Store.Superseded);
 
+    public StoreDivision Division => StoreDivision.Of(Limit, Live, state.Store.Prefixes);
+
+    public StoreUsage Usage => new(Charged, Division.RestUsed, state.Store.CatalogBytes, RestTimerBytes);
+
+    /// <summary>Whether the quotas do not fit, because the limits have fallen or a restore has brought them.</summary>
+    /// <remarks>
+    /// No client may be able to cause this state, because it ends the promise to all others. Clients can take the rest
+    /// beyond its limit by the reserve, by timers, and by a few sessions. So this test ignores the timers, and allows
+    /// twice the reserve.
+    /// </remarks>
+    public bool IsOvercommitted
+    {
+        get
+        {
+            var (quotas, division) = (state.Store.Quotas, Division);
+            var excess = quotas.Sum + division.RestUsed - Footprint.InMemory(state.Store.TimerBytes) - Limit;
+            return !quotas.All.IsEmpty
+                && !(division.Reserved.IsWithin(Limit - division.MinRest) && excess.IsWithin(Reserve + Reserve));
+        }
+    }
+
     /// <summary>
     /// The size of each table that evicts its oldest entries instead of refusing new ones: tokens, and the
     /// results that applications may ask for again.
@@ -45,8 +95,8 @@ internal readonly struct Quota(KvState state)
     public long CacheBytes =>
         Math.Clamp(Limit.MemoryBytes / Costs.PartDivisor, Costs.MinCacheBytes, Costs.MaxCacheBytes);
 
-    /// <summary>The space for ZooKeeper sessions. They need no credentials, so they must not fill the store.</summary>
-    public long MaxSessionBytes => Math.Max(Limit.MemoryBytes / Costs.PartDivisor, Costs.MinCacheBytes);
+    /// <summary>The space for ZooKeeper sessions. They need no credentials, so they must not fill the rest.</summary>
+    public long MaxSessionBytes => Math.Max(RestMemoryBytes / Costs.PartDivisor, Costs.MinCacheBytes);
 
     /// <summary>The bytes that one command may write. They all pass through memory.</summary>
     public long WriteLimitBytes =>
@@ -67,48 +117,52 @@ internal readonly struct Quota(KvState state)
 
     /// <summary>The most leases of etcd's API. They have no prefix, and any user may ask for them.</summary>
     public long MaxClientLeases =>
-        Math.Max(Limit.MemoryBytes / Costs.LeaseShareDivisor / Costs.LeaseBytes, Costs.MinClientLeases);
+        Math.Max(RestMemoryBytes / Costs.LeaseShareDivisor / Costs.LeaseBytes, Costs.MinClientLeases);
 
     /// <summary>The most that Consul's catalog may take without the reserve. It has no prefix either.</summary>
-    public long MaxCatalogBytes => Math.Max(Limit.MemoryBytes / Costs.CatalogShareDivisor, Costs.MinCatalogBytes);
+    public long MaxCatalogBytes => Math.Max(RestMemoryBytes / Costs.CatalogShareDivisor, Costs.MinCatalogBytes);
 
-    /// <summary>The part of the reserve that any small write may use.</summary>
-    public Footprint CommonReserve => GetQuarters(1);
+    /// <summary>The space beyond each limit that keeps elections going; see <see cref="MayUseReserve"/>.</summary>
+    public Footprint Reserve =>
+        Limit.Select(static limit => Math.Max(limit / Costs.ReserveDivisor, Costs.MinReserveBytes));
 
     /// <summary>Whether a check may store a new output, although the quota can't refuse its command.</summary>
-    public bool AllowsCheckOutput => Excess.IsWithin(CommonReserve) && CatalogExcess.IsWithin(CommonReserve);
+    public bool AllowsCheckOutput => default(Footprint).IsWithin(Footprint.Min(SharedFree, CatalogFree));
 
     /// <summary>Whether a command may write a new version of a record that does not grow.</summary>
-    public bool AllowsRewrite => CompactsAutomatically || UsedReserve.IsWithin(Reserve);
+    public bool AllowsRewrite => CompactsAutomatically || (Charged - Timers - Limit).IsWithin(Reserve);
 
     /// <summary>Whether an operator has raised the NOSPACE alarm. As in etcd, it refuses all new data.</summary>
     public bool IsClosed => state.Alarms.IsActive(AlarmKind.NoSpace);
 
     /// <summary>The error for a command that has taken the store beyond a limit.</summary>
-    public KvErrorCode Error => Free.Bytes < 0 ? KvErrorCode.NoSpace : KvErrorCode.NoMemory;
+    public KvErrorCode Error => SharedFree.Bytes < 0 ? KvErrorCode.NoSpace : KvErrorCode.NoMemory;
 
     private Footprint Limit => state.Cluster.Settings.Limit;
 
     private bool CompactsAutomatically => state.Cluster.Settings.Retention.IsAutomatic;
 
-    private Footprint Live =>
-        state.Store.Data
-        + Footprint.InMemory(((long)state.Store.Leases.Table.Count * Costs.LeaseBytes) + state.Auth.Bytes)
-        + Footprint.InMemory(state.Store.Leases.PrepaidBytes);
+    private Footprint Live => state.Store.Data + Footprint.InMemory(state.Store.Leases.Bytes + state.Auth.Bytes);
 
     private Footprint History => state.Store.Superseded + Footprint.InMemory(state.Store.LastTombstoneBytes);
 
     private Footprint Free => Limit - Charged;
 
-    private Footprint Excess => Charged - Limit;
+    private Footprint RestFree => Division.RestLimit - Division.RestUsed;
 
-    /// <summary>The part of <see cref="Excess"/> that the reserve counts; see <see cref="ExemptGrowth"/>.</summary>
-    private Footprint UsedReserve => Excess - Footprint.InMemory(state.Store.TimerBytes);
+    private Footprint CatalogFree => Footprint.InMemory(MaxCatalogBytes - state.Store.CatalogBytes);
 
-    private Footprint CatalogExcess => Footprint.InMemory(state.Store.CatalogBytes - MaxCatalogBytes);
+    /// <summary>The free space for data without a quota.</summary>
+    private Footprint SharedFree => ChecksWholeStore ? Footprint.Min(Free, RestFree) : RestFree;
 
-    private Footprint Reserve =>
-        Limit.Select(static limit => Math.Max(limit / Costs.ReserveDivisor, Costs.MinReserveBytes));
+    private bool ChecksWholeStore => !CompactsAutomatically || IsOvercommitted;
+
+    private long RestMemoryBytes => Division.RestLimit.MemoryBytes;
+
+    private long RestTimerBytes => state.Store.TimerBytes - state.Store.Prefixes.TimerBytes;
+
+    /// <summary>The bytes that the reserve ignores; see <see cref="ExemptGrowth"/>.</summary>
+    private Footprint Timers => Footprint.InMemory(RestTimerBytes);
 
     /// <summary>Returns whether the current caller may have so many more leases of etcd's API.</summary>
     /// <remarks>
@@ -118,17 +172,30 @@ internal readonly struct Quota(KvState state)
     public bool AdmitsLeases(int count)
     {
         var leases = state.Store.Leases;
-        var held = leases.Holdings.GetValueOrDefault(KeyLeases.OwnerOf(leases.Grantee));
+        var held = leases.GetHolding(leases.Grantee);
         var beforeLast = count - 1;
         return Fairness.Admits(held.ClientLeases + beforeLast, MaxClientLeases - leases.ClientLeases - beforeLast)
             || (held.ClientLeases + count <= Costs.FirstLeases && leases.FirstLeases + count <= MaxClientLeases / 2);
     }
 
+    /// <summary>Returns whether other quotas may replace the present ones. A quota can always be lowered.</summary>
+    /// <remarks>
+    /// The quotas must leave the rest its minimum, and the space that they newly hold free must be free. A quota on a
+    /// prefix that already exceeds it holds nothing free, so an operator can stop an application that fills the store.
+    /// </remarks>
+    public bool HasSpaceFor(PrefixCounters next)
+    {
+        var (present, after) = (state.Store.Prefixes, StoreDivision.Of(Limit, Live, next));
+        var heldFree = next.Quotas.Sum - next.Covered - (present.Quotas.Sum - present.Covered);
+        return (after.Reserved - Division.Reserved).Fits(Limit - after.Reserved - after.MinRest)
+            && heldFree.Fits(Limit - after.Reserved - after.RestUsed);
+    }
+
     /// <summary>Returns the reason to roll back a command that has just run, if there is one.</summary>
     /// <param name="command">The command.</param>
-    /// <param name="growth">The change of <see cref="Charged"/>, without the timers that have stopped.</param>
-    /// <param name="catalogGrowth">The bytes by which Consul's catalog has grown.</param>
-    public KvErrorCode Check(KvCommand command, Footprint growth, long catalogGrowth)
+    /// <param name="growth">What the command has added.</param>
+    /// <param name="usesLeaseSpace">What <see cref="KvCommand.UsesLeaseSpace"/> has said before the command.</param>
+    public KvErrorCode Check(KvCommand command, StoreUsage growth, bool usesLeaseSpace)
     {
         if (IsClosed && command.QuotaRule == QuotaRule.Limited)
         {
@@ -140,13 +207,17 @@ internal readonly struct Quota(KvState state)
             return KvErrorCode.QuotaExceeded;
         }
 
-        if (catalogGrowth > 0 && !Admits(command, Footprint.InMemory(catalogGrowth), CatalogExcess, CatalogExcess))
+        var isReserved = usesLeaseSpace && growth.Rest.Bytes <= Costs.MaxFirstSessionBytes;
+        if (!isReserved && !Admits(command, Footprint.InMemory(growth.CatalogBytes), CatalogFree, ignored: default))
         {
             return KvErrorCode.ShareExceeded;
         }
 
+        var fits =
+            (isReserved || Admits(command, growth.Rest, RestFree, Timers))
+            && (!ChecksWholeStore || Admits(command, growth.Store, Free, Timers));
+
         // Without automatic compaction, nothing would bound the history of writes that always pass.
-        var fits = Admits(command, growth, Excess, UsedReserve) && !CreatesBeyondReserve();
         return fits || (CompactsAutomatically && command.PassesFullReserve(state)) ? KvErrorCode.None : Error;
     }
 
@@ -154,7 +225,7 @@ internal readonly struct Quota(KvState state)
     /// Raises the NOSPACE alarm, after a command that needed so much was rolled back. This alarm only tells the
     /// operator. If it refused writes, one application's large value would end the elections of all others.
     /// </summary>
-    public void OnRefused(Footprint growth)
+    public void OnRefused(StoreUsage refused)
     {
         if (state.Cluster.IsFull || IsClosed)
         {
@@ -163,9 +234,10 @@ internal readonly struct Quota(KvState state)
 
         // The alarm stays until the refused write would fit. Cap that amount: otherwise one refused write of 30 MiB
         // would keep the alarm raised while 20 MiB are free.
-        var cap = Limit.Select(static limit => Math.Clamp(limit / 2, 1, Costs.MaxRequiredFreeBytes));
+        var growth = ChecksWholeStore ? refused.Store : refused.Rest;
+        var cap = Division.RestLimit.Select(static limit => Math.Clamp(limit / 2, 1, Costs.MaxRequiredFreeBytes));
         var required =
-            growth.Bytes > Math.Max(0, Free.Bytes)
+            growth.Bytes > Math.Max(0, SharedFree.Bytes)
                 ? new Footprint(Math.Min(growth.Bytes, cap.Bytes), 0)
                 : new Footprint(0, Math.Clamp(growth.MemoryBytes, 0, cap.MemoryBytes));
         state.Cluster = state.Cluster with { RequiredFree = required };
@@ -174,7 +246,7 @@ internal readonly struct Quota(KvState state)
     /// <summary>Clears the full state if enough space is free.</summary>
     public void Reevaluate()
     {
-        if (state.Cluster.IsFull && state.Cluster.RequiredFree.IsWithin(Free))
+        if (state.Cluster.IsFull && state.Cluster.RequiredFree.IsWithin(SharedFree))
         {
             state.Cluster = state.Cluster with { RequiredFree = default };
         }
@@ -195,69 +267,16 @@ internal readonly struct Quota(KvState state)
         }
     }
 
-    /// <summary>Returns whether a command may keep a growth, after which a limit is exceeded by so much.</summary>
-    private bool Admits(KvCommand command, Footprint growth, Footprint excess, Footprint usedReserve)
-    {
-        if (growth.Fits(default(Footprint) - excess))
-        {
-            return true;
-        }
+    /// <summary>Returns whether a command may keep a growth, after which a limit has so much free space.</summary>
+    private bool Admits(KvCommand command, Footprint growth, Footprint free, Footprint ignored) =>
+        growth.Fits(free) || (growth.Fits(Footprint.Min(free + ignored, default) + Reserve) && MayUseReserve(command, growth));
 
-        var allowance = GetAllowance(command, growth);
-        return allowance != default && growth.Fits(allowance - Footprint.Max(usedReserve, default));
-    }
-
-    /// <summary>Returns whether the running command has created a key in a store that is beyond its reserve.</summary>
-    /// <remarks>
-    /// Such a command is refused even if it deletes as much as it creates. The same holds for a prefix. Otherwise:
-    /// <list type="number">
-    /// <item>One transaction replaces the keys of a full prefix by new ones of the same size, and locks them.</item>
-    /// <item>Their session ends, which nothing may refuse, and adds a lock delay for each name.</item>
-    /// <item>The client repeats both steps, until the prefix fills the store.</item>
-    /// </list>
-    /// For the store, this rule bounds any such growth that <see cref="ExemptGrowth"/> does not account for.
-    /// </remarks>
-    private bool CreatesBeyondReserve() => !UsedReserve.IsWithin(Reserve) && state.Store.FindCreated().Any();
-
-    /// <summary>Returns how much of the reserve may be in use after a command that has just run.</summary>
-    /// <remarks>
-    /// Suppose that every small write could use the whole reserve:
-    /// <list type="number">
-    /// <item>Kubernetes fills the store, and goes on writing events, which are small leased keys.</item>
-    /// <item>The events use up the reserve.</item>
-    /// <item>Patroni's primary dies, the next event takes the space of its lock, and no replica can take over.</item>
-    /// </list>
-    /// So the more a write looks like an election, the deeper it may go. Events have a TTL of an hour, and locks one of
-    /// seconds. Long leases therefore share only the first half of the reserve, and short ones all of it. In the second
-    /// half of either part, the owner of a lease must leave as much free as it holds.
-    /// </remarks>
-    private Footprint GetAllowance(KvCommand command, Footprint growth)
-    {
-        var store = state.Store;
-        var heldBytes = command.IsRenewal() ? 0 : store.Leases.GrownHoldingBytes;
-        var isLimited = command.QuotaRule == QuotaRule.Limited;
-        if (!isLimited && heldBytes == 0)
-        {
-            return Reserve;
-        }
-
-        if (store.PutBytes > Costs.MaxReserveWriteBytes || (isLimited && store.FindCreated().Any(command.IsPermanent)))
-        {
-            return default;
-        }
-
-        if (heldBytes == 0)
-        {
-            // Kubernetes elects through a key without a lease, and the next leader's name may be a few bytes longer.
-            return growth.Bytes <= Costs.MaxElectionGrowthBytes ? GetQuarters(3) : CommonReserve;
-        }
-
-        var quarters = store.Leases.GrownTtlSeconds <= Costs.MaxElectionTtlSeconds ? 4 : 2;
-        var shared = GetQuarters(quarters / 2);
-        return command.LeavesKeysBehind(state)
-            ? shared
-            : Footprint.Max(shared, GetQuarters(quarters) - Footprint.InMemory(heldBytes));
-    }
-
-    private Footprint GetQuarters(int count) => Reserve.Select(bytes => bytes / 4 * count);
+    /// <summary>
+    /// Returns whether a command is a small write on a short lease, or a small change of existing keys. Elections are
+    /// such writes, and what usually fills a store is not: new objects, and events with a TTL of an hour. A hostile
+    /// client can use up the reserve all the same. Only a quota protects against that.
+    /// </summary>
+    private bool MayUseReserve(KvCommand command, Footprint growth) =>
+        command.QuotaRule == QuotaRule.Reserve
+        || (growth.Bytes <= Costs.MaxReserveWriteBytes && command.IsShortLived(state));
 }

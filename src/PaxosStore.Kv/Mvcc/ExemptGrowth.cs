@@ -2,7 +2,7 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Mvcc;
 
-/// <summary>Keeps the records that no quota may refuse from using up the reserve for elections.</summary>
+/// <summary>Keeps the records that no limit may refuse from taking the space of others.</summary>
 /// <remarks>
 /// Suppose that these records counted like all others:
 /// <list type="number">
@@ -11,7 +11,8 @@ namespace PaxosStore.Kv.Mvcc;
 /// <item>Those use up the reserve, and no other application can elect a leader until they have expired.</item>
 /// </list>
 /// So the reserve ignores timers. They stay bounded, because each belongs to a larger record and ends with it. A lock
-/// delay outlives its key, so the lock pays for it in advance instead.
+/// delay outlives its key, so the lock pays for it in advance instead, by a <i>surcharge</i>. A lease that exists only
+/// for a key is a surcharge of that key too. Each surcharge counts against the quota of its key.
 /// </remarks>
 internal static class ExemptGrowth
 {
@@ -27,9 +28,21 @@ internal static class ExemptGrowth
     /// <summary>The table of the timers of container and TTL znodes.</summary>
     public const byte ZnodeTimerTable = (byte)'t';
 
-    /// <summary>Returns what a key of a lease pays in advance: the size of its lock delay, if it is a lock.</summary>
-    public static long GetPrepaidBytes(KeyLease lease, byte[] key) =>
-        lease.Ending == LeaseEnding.Catalog && key[0] == (byte)KeySpace.User ? key.Length + 1 + Costs.VersionBytes : 0;
+    /// <summary>The table that marks the sessions of ZooKeeper whose clients must still sign in.</summary>
+    public const byte UnadmittedTable = (byte)'u';
+
+    /// <summary>Returns what a key of a lease counts besides its own size.</summary>
+    public static long GetSurcharge(KeyLease lease, byte[] key) =>
+        PaysForLease(lease, key) ? Costs.LeaseBytes
+        : lease.Ending == LeaseEnding.Catalog && key[0] == (byte)KeySpace.User
+            ? key.Length + 1 + Costs.VersionBytes + Costs.LeaseBytes
+        : 0;
+
+    /// <summary>Returns whether a key's surcharge stands for its lease, which then counts nothing itself.</summary>
+    public static bool PaysForLease(KeyLease lease, byte[] key) =>
+        lease.EndsWithKeys || key is [(byte)KeySpace.Catalog, LockDelayTable, ..] || IsZnodeTimer(key);
+
+    public static bool IsZnodeTimer(byte[] key) => key is [(byte)KeySpace.Znodes, ZnodeTimerTable, ..];
 
     /// <summary>Returns the bytes of a live version or of its lease that the reserve ignores.</summary>
     /// <remarks>The key of a container's timer counts, because it is smaller than the deleted last child.</remarks>
@@ -37,6 +50,7 @@ internal static class ExemptGrowth
         version switch
         {
             { Key: [(byte)KeySpace.Catalog, SuspicionTable, ..] } => version.LiveSize.Bytes,
+            { Key: [(byte)KeySpace.Znodes, UnadmittedTable, ..] } => version.LiveSize.Bytes,
             { Key: [(byte)KeySpace.Catalog, CheckTable, ..], Lease: not 0 } => Costs.LeaseBytes,
             { Key: [(byte)KeySpace.Znodes, ZnodeTimerTable, ..], Lease: not 0 } => Costs.LeaseBytes,
             _ => 0,

@@ -39,18 +39,17 @@ internal sealed record KeyLease(
     /// its ID, so nobody would revoke it, and each released lock would take a place in the table for its whole TTL.
     /// </summary>
     public bool EndsWithKeys { get; init; }
-
-    /// <summary>The size of <see cref="Keys"/> with their values.</summary>
-    public long KeyBytes { get; init; }
 }
 
 /// <summary>The leases of one owner.</summary>
 /// <param name="ClientLeases">The number of those that it was granted through etcd's API.</param>
-/// <param name="Bytes">The size of all its leases and sessions, with their keys.</param>
-internal readonly record struct LeaseHolding(int ClientLeases, long Bytes);
+/// <param name="KeyTtls">The part of that number that puts with a TTL have created.</param>
+/// <param name="ConsulSessions">The number of its sessions of Consul.</param>
+internal readonly record struct LeaseHolding(int ClientLeases, int KeyTtls, int ConsulSessions);
 
 /// <summary>Stores leases in an immutable table that views share, and indexes them by deadline.</summary>
-internal sealed class KeyLeases
+/// <param name="onSurcharge">Learns by how many bytes the surcharge of a key has changed.</param>
+internal sealed class KeyLeases(Action<byte[], long> onSurcharge)
 {
     public static readonly ImmutableSortedSet<byte[]> NoKeys = ImmutableSortedSet.Create<byte[]>(ByteOrder.Instance);
 
@@ -83,32 +82,41 @@ internal sealed class KeyLeases
     /// <summary>The number of those that are among the <see cref="Costs.FirstLeases"/> of their owner.</summary>
     public int FirstLeases { get; private set; }
 
-    /// <summary>The sum of <see cref="ExemptGrowth.GetPrepaidBytes"/> over all attached keys.</summary>
-    public long PrepaidBytes { get; private set; }
+    /// <summary>The size of the leases, and the surcharges of their keys; see <see cref="ExemptGrowth"/>.</summary>
+    public long Bytes { get; private set; }
 
-    /// <summary>The user or address that owns the next new leases, or null.</summary>
+    /// <summary>The user or address that owns the next new leases of etcd's API, or null.</summary>
     public string? Grantee { get; set; }
-
-    /// <summary>The bytes of the largest holding that has grown since <see cref="Save"/>, or 0.</summary>
-    public long GrownHoldingBytes { get; private set; }
-
-    /// <summary>The longest TTL of a lease that has grown since <see cref="Save"/>, or 0.</summary>
-    public long GrownTtlSeconds { get; private set; }
 
     /// <summary>Returns the <see cref="KeyLease.Owner"/> for a name. A hash gives every lease the same size.</summary>
     public static ulong OwnerOf(string? name) =>
         name is null ? 0 : LargeValue.ComputeHash(Encoding.UTF8.GetBytes(name)) | 1;
 
-    public Savepoint Save()
+    /// <summary>Returns the leases of a user or an address.</summary>
+    public LeaseHolding GetHolding(string? owner) => Holdings.GetValueOrDefault(OwnerOf(owner));
+
+    /// <summary>Enumerates the keys that have a surcharge. It charges each visit.</summary>
+    public IEnumerable<(byte[] Key, long Bytes)> ListSurcharges(WorkBudget? budget)
     {
-        GrownHoldingBytes = 0;
-        GrownTtlSeconds = 0;
-        return new Savepoint(Table, _deadlines, Sum, Holdings, ClientLeases, FirstLeases, PrepaidBytes);
+        budget?.Record(Table.Count);
+        foreach (var lease in Table.Values.Where(MayHaveSurcharges))
+        {
+            budget?.Record(lease.Keys.Count);
+            foreach (var key in lease.Keys)
+            {
+                if (ExemptGrowth.GetSurcharge(lease, key) is > 0 and var bytes)
+                {
+                    yield return (key, bytes);
+                }
+            }
+        }
     }
+
+    public Savepoint Save() => new(Table, _deadlines, Sum, Holdings, ClientLeases, FirstLeases, Bytes);
 
     public void RollBack(in Savepoint saved)
     {
-        (Table, _deadlines, Sum, Holdings, ClientLeases, FirstLeases, PrepaidBytes) = saved;
+        (Table, _deadlines, Sum, Holdings, ClientLeases, FirstLeases, Bytes) = saved;
         _emptied.Clear();
     }
 
@@ -116,6 +124,10 @@ internal sealed class KeyLeases
 
     /// <summary>Returns whether the ID refers to a client lease, as opposed to an internal lease.</summary>
     public bool IsClientLease(long id) => Table.TryGetValue(id, out var lease) && lease.Ending == LeaseEnding.Delete;
+
+    /// <summary>Returns whether the ID refers to a session, a timer, or a client lease of a few minutes.</summary>
+    public bool IsShort(long id) =>
+        Table.GetValueOrDefault(id) is { Ending: not LeaseEnding.Delete } or { TtlSeconds: <= Costs.MaxShortTtlSeconds };
 
     public void Grant(long id, long ttlSeconds, TimeSpan now, bool endsWithKeys = false) =>
         Restore(
@@ -131,7 +143,8 @@ internal sealed class KeyLeases
     /// restore.
     /// </summary>
     /// <param name="deadline">The deadline. <c>TimeSpan.MaxValue</c> means no expiry.</param>
-    public void Set(long id, TimeSpan deadline, TimeSpan now, LeaseEnding ending)
+    /// <param name="owner">The user, address or application of a new session. A timer has none.</param>
+    public void Set(long id, TimeSpan deadline, TimeSpan now, LeaseEnding ending, string? owner = null)
     {
         var ttl = deadline == TimeSpan.MaxValue ? 0 : (long)Math.Ceiling((deadline - now).TotalSeconds);
         if (Table.TryGetValue(id, out var lease))
@@ -140,7 +153,7 @@ internal sealed class KeyLeases
         }
         else
         {
-            Restore(new KeyLease(id, ttl, deadline, ending, NoKeys) { Owner = OwnerOf(Grantee) });
+            Restore(new KeyLease(id, ttl, deadline, ending, NoKeys) { Owner = OwnerOf(owner) });
         }
     }
 
@@ -161,14 +174,14 @@ internal sealed class KeyLeases
         Table = Table.Add(lease.Id, lease);
         _deadlines = _deadlines.Add((lease.Deadline, lease.Id));
         Sum += StateHash.Of(lease);
-        Hold(lease, count: 1, Costs.LeaseBytes);
+        Hold(lease, count: 1);
     }
 
     /// <summary>Sets the keys of a lease that was restored without them.</summary>
-    public void AttachAll(long id, ImmutableSortedSet<byte[]> keys, long bytes)
+    public void AttachAll(long id, ImmutableSortedSet<byte[]> keys)
     {
-        SetKeys(Table[id], keys, bytes);
-        PrepaidBytes += SumPrepaidBytes(Table[id]);
+        SetKeys(Table[id], keys);
+        AddSurcharges(Table[id], sign: 1);
     }
 
     /// <summary>
@@ -198,8 +211,8 @@ internal sealed class KeyLeases
         Changes++;
         Table = Table.Remove(id);
         Sum -= StateHash.Of(lease);
-        Hold(lease, count: -1, -Costs.LeaseBytes - lease.KeyBytes);
-        PrepaidBytes -= SumPrepaidBytes(lease);
+        Hold(lease, count: -1);
+        AddSurcharges(lease, sign: -1);
         _deadlines = _deadlines.Remove((lease.Deadline, id));
         return lease;
     }
@@ -209,23 +222,22 @@ internal sealed class KeyLeases
     /// </summary>
     public long? FindFirstExpired(TimeSpan now) => NextDeadline <= now ? _deadlines.Min.Id : null;
 
-    /// <summary>Attaches a key, or notes that an attached key has grown by so many bytes.</summary>
-    public void Attach(long id, byte[] key, long bytes)
+    public void Attach(long id, byte[] key)
     {
         var lease = Table[id];
         var keys = lease.Keys.Add(key);
-        SetKeys(lease, keys, bytes);
-        PrepaidBytes += keys.Count > lease.Keys.Count ? ExemptGrowth.GetPrepaidBytes(lease, key) : 0;
+        SetKeys(lease, keys);
+        AddSurcharge(lease, key, sign: keys.Count - lease.Keys.Count);
     }
 
-    public void Detach(long id, byte[] key, long bytes)
+    public void Detach(long id, byte[] key)
     {
         // An expired or revoked lease is removed from the table before its keys are detached.
         if (Table.TryGetValue(id, out var lease))
         {
             var keys = lease.Keys.Remove(key);
-            SetKeys(lease, keys, -bytes);
-            PrepaidBytes -= keys.Count < lease.Keys.Count ? ExemptGrowth.GetPrepaidBytes(lease, key) : 0;
+            SetKeys(lease, keys);
+            AddSurcharge(lease, key, sign: keys.Count - lease.Keys.Count);
             if (lease is { EndsWithKeys: true, Keys.Count: 1 })
             {
                 _emptied.Add(id);
@@ -250,37 +262,50 @@ internal sealed class KeyLeases
         _emptied.Clear();
     }
 
-    private static long SumPrepaidBytes(KeyLease lease)
+    private static bool MayHaveSurcharges(KeyLease lease) =>
+        lease.Ending == LeaseEnding.Catalog || GetOwnBytes(lease, lease.Keys) == 0;
+
+    /// <summary>Returns what a lease with these keys counts itself.</summary>
+    private static long GetOwnBytes(KeyLease lease, ImmutableSortedSet<byte[]> keys) =>
+        keys.Min is { } first && ExemptGrowth.PaysForLease(lease, first) ? 0 : Costs.LeaseBytes;
+
+    private void AddSurcharges(KeyLease lease, int sign)
     {
-        var bytes = 0L;
-        foreach (var key in lease.Keys)
+        foreach (var key in MayHaveSurcharges(lease) ? lease.Keys : NoKeys)
         {
-            bytes += ExemptGrowth.GetPrepaidBytes(lease, key);
+            AddSurcharge(lease, key, sign);
         }
-
-        return bytes;
     }
 
-    private void SetKeys(KeyLease lease, ImmutableSortedSet<byte[]> keys, long addedBytes)
+    private void AddSurcharge(KeyLease lease, byte[] key, int sign)
     {
-        Table = Table.SetItem(lease.Id, lease with { Keys = keys, KeyBytes = lease.KeyBytes + addedBytes });
-        Hold(lease, count: 0, addedBytes);
+        if (sign * ExemptGrowth.GetSurcharge(lease, key) is not 0 and var bytes)
+        {
+            Bytes += bytes;
+            onSurcharge(key, bytes);
+        }
     }
 
-    private void Hold(KeyLease lease, int count, long bytes)
+    private void SetKeys(KeyLease lease, ImmutableSortedSet<byte[]> keys)
+    {
+        Table = Table.SetItem(lease.Id, lease with { Keys = keys });
+        Bytes += GetOwnBytes(lease, keys) - GetOwnBytes(lease, lease.Keys);
+    }
+
+    private void Hold(KeyLease lease, int count)
     {
         var clientLeases = lease.Ending == LeaseEnding.Delete ? count : 0;
         var before = Holdings.GetValueOrDefault(lease.Owner);
-        var after = new LeaseHolding(before.ClientLeases + clientLeases, before.Bytes + bytes);
+        var after = new LeaseHolding(
+            before.ClientLeases + clientLeases,
+            before.KeyTtls + (lease.EndsWithKeys ? count : 0),
+            before.ConsulSessions + (lease is { Ending: LeaseEnding.Catalog, Owner: not 0 } ? count : 0)
+        );
         Holdings = after == default ? Holdings.Remove(lease.Owner) : Holdings.SetItem(lease.Owner, after);
         ClientLeases += clientLeases;
         FirstLeases += Math.Min(after.ClientLeases, Costs.FirstLeases);
         FirstLeases -= Math.Min(before.ClientLeases, Costs.FirstLeases);
-        if (bytes > 0)
-        {
-            GrownHoldingBytes = Math.Max(GrownHoldingBytes, after.Bytes);
-            GrownTtlSeconds = Math.Max(GrownTtlSeconds, lease.TtlSeconds);
-        }
+        Bytes += count * GetOwnBytes(lease, lease.Keys);
     }
 
     private void Replace(KeyLease lease, KeyLease other)
@@ -311,6 +336,6 @@ internal sealed class KeyLeases
         ImmutableSortedDictionary<ulong, LeaseHolding> Holdings,
         int ClientLeases,
         int FirstLeases,
-        long PrepaidBytes
+        long Bytes
     );
 }

@@ -35,8 +35,14 @@ internal readonly record struct MvccReader(KeyNode? Root, long Revision, long Co
     public void ChargeVisits(long count) => Budget?.Charge(0, count * IReadBudget.VisitBytes);
 
     /// <summary>Charges a stored record that the read has decoded. Each of its strings is an object.</summary>
-    public void ChargeDecoding(KeyVersion version, int strings) =>
-        Budget?.Charge(IReadBudget.RecordBytes + (4L * version.Value.Length) + (32L * strings), 0);
+    /// <param name="version">The record.</param>
+    /// <param name="strings">The number of its strings.</param>
+    /// <param name="isKept">False if the read drops the record at once, so that it costs only time.</param>
+    public void ChargeDecoding(KeyVersion version, int strings, bool isKept = true)
+    {
+        var bytes = IReadBudget.RecordBytes + (4L * version.Value.Length) + (32L * strings);
+        Budget?.Charge(isKept ? bytes : 0, isKept ? 0 : bytes);
+    }
 
     /// <summary>
     /// Returns an error if <paramref name="revision"/> is compacted or in the future; otherwise,

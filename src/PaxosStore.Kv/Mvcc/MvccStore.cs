@@ -41,13 +41,15 @@ internal sealed class MvccStore
     // author when its newest version is compacted, so a rollback must put this one back.
     private KeyVersion? _authorsLastVersion;
 
+    public MvccStore() => Leases = new KeyLeases((key, bytes) => Prefixes.AddSurcharge(key, bytes));
+
     public KeyNode? Root { get; private set; }
 
     public EventHistory History { get; } = new();
 
-    public KeyLeases Leases { get; } = new();
+    public KeyLeases Leases { get; }
 
-    public PrefixCounters Prefixes { get; private set; } = new(PrefixQuotas.None, root: null);
+    public PrefixCounters Prefixes { get; set; } = new(PrefixQuotas.None, root: null, surcharges: []);
 
     public PrefixQuotas Quotas => Prefixes.Quotas;
 
@@ -140,7 +142,11 @@ internal sealed class MvccStore
     /// <summary>Sets the revisions that pinned views read. Call it before each <see cref="BeginBatch"/>.</summary>
     public void SetPins(ImmutableArray<PinnedRange> ranges) => _pinned.SetRanges(ranges);
 
-    public void SetQuotas(PrefixQuotas quotas) => Prefixes = new PrefixCounters(quotas, Root);
+    /// <summary>Returns the counters that a table of quotas would have. It visits all leases.</summary>
+    public PrefixCounters Measure(PrefixQuotas quotas, WorkBudget? budget = null) =>
+        new(quotas, Root, quotas.All.IsEmpty ? [] : Leases.ListSurcharges(budget));
+
+    public void SetQuotas(PrefixQuotas quotas) => Prefixes = Measure(quotas);
 
     /// <summary>Enumerates the versions with which the running command has created a key.</summary>
     public IEnumerable<KeyVersion> FindCreated()
@@ -424,7 +430,7 @@ internal sealed class MvccStore
 
         foreach (var (id, keys) in byLease)
         {
-            Leases.AttachAll(id, keys.ToImmutable(), keys.Sum(key => Find(key)!.Size.Bytes));
+            Leases.AttachAll(id, keys.ToImmutable());
         }
 
         return orphans;
@@ -523,7 +529,7 @@ internal sealed class MvccStore
         Data += growth;
         CatalogBytes += ExemptGrowth.IsInCatalogShare(version.Key) ? growth.Bytes : 0;
         TimerBytes += ExemptGrowth.GetTimerBytes(version) - ExemptGrowth.GetTimerBytes(previous);
-        Prefixes.Add(version.Key, growth, isNew: version.Version == 1);
+        Prefixes.Add(version.Key, growth);
         if (previous is not null)
         {
             Sum -= previous.Hash;
@@ -540,20 +546,19 @@ internal sealed class MvccStore
 
     private void Reattach(KeyVersion version, KeyVersion? previous)
     {
-        if (previous is { Lease: not 0 } && previous.Lease != version.Lease)
-        {
-            Leases.Detach(previous.Lease, version.Key, previous.Size.Bytes);
-        }
-
-        if (version.Lease == 0)
+        if (previous?.Lease == version.Lease)
         {
             return;
         }
 
-        var addedBytes = version.Size.Bytes - (previous?.Lease == version.Lease ? previous.Size.Bytes : 0);
-        if (addedBytes != 0 && Leases.Contains(version.Lease))
+        if (previous is { Lease: not 0 })
         {
-            Leases.Attach(version.Lease, version.Key, addedBytes);
+            Leases.Detach(previous.Lease, version.Key);
+        }
+
+        if (version.Lease != 0 && Leases.Contains(version.Lease))
+        {
+            Leases.Attach(version.Lease, version.Key);
         }
     }
 

@@ -5,48 +5,86 @@ namespace PaxosStore.Kv.Mvcc;
 
 /// <summary>
 /// Counts the usage of each quota as versions are added, so that checking a write needs no walk through the tree. The
-/// counters follow from the keys, so snapshots and backups hold only the quotas.
+/// counters follow from the keys and leases, so snapshots and backups hold only the quotas.
 /// </summary>
-internal sealed class PrefixCounters(PrefixQuotas quotas, KeyNode? root)
+internal sealed class PrefixCounters
 {
-    private readonly Footprint[] _used = quotas.Measure(root);
+    private readonly Footprint[] _used;
 
-    // The quotas that have changed since Save, and their usage at that time.
+    // The quotas that have changed since Save, their usage at that time, and how their timers have grown.
     private readonly List<int> _changed = [];
-    private readonly Footprint?[] _saved = new Footprint?[quotas.All.Length];
+    private readonly Footprint?[] _saved;
+    private readonly long[] _timerGrowth;
+    private (Footprint Covered, long TimerBytes, ImmutableDictionary<int, long> Surcharges) _savedTotals;
 
-    // These arrays record how each prefix has grown since Save, without its lock delays. If the delays counted, a full
-    // prefix would refuse a command that ends a session, and the failed holder would keep its locks.
-    private readonly Footprint[] _growth = new Footprint[quotas.All.Length];
-    private readonly bool[] _hasNewKey = new bool[quotas.All.Length];
+    /// <param name="quotas">The quotas.</param>
+    /// <param name="root">The keys.</param>
+    /// <param name="surcharges">The keys that have a surcharge, and its size.</param>
+    public PrefixCounters(PrefixQuotas quotas, KeyNode? root, IEnumerable<(byte[] Key, long Bytes)> surcharges)
+    {
+        Quotas = quotas;
+        _used = quotas.Measure(root);
+        _saved = new Footprint?[_used.Length];
+        _timerGrowth = new long[_used.Length];
+        var sums = new long[_used.Length];
+        foreach (var (key, bytes) in surcharges)
+        {
+            if (quotas.IndexOf(key) is >= 0 and var index)
+            {
+                sums[index] += bytes;
+                TimerBytes += ExemptGrowth.IsZnodeTimer(key) ? bytes : 0;
+            }
+        }
 
-    public PrefixQuotas Quotas => quotas;
+        for (var i = 0; i < _used.Length; i++)
+        {
+            _used[i] += Footprint.InMemory(sums[i]);
+            Surcharges = sums[i] == 0 ? Surcharges : Surcharges.Add(i, sums[i]);
+            Covered += GetCovered(i);
+        }
+
+        Save();
+    }
+
+    public PrefixQuotas Quotas { get; }
 
     public IReadOnlyList<Footprint> Used => _used;
+
+    /// <summary>The sum of the usages, each up to its quota.</summary>
+    public Footprint Covered { get; private set; }
+
+    /// <summary>The part of <see cref="MvccStore.TimerBytes"/> that counts against quotas.</summary>
+    public long TimerBytes { get; private set; }
+
+    /// <summary>The part of each usage that the tree does not show; see <see cref="ExemptGrowth"/>.</summary>
+    public ImmutableDictionary<int, long> Surcharges { get; private set; } = ImmutableDictionary<int, long>.Empty;
 
     /// <summary>The growth that each quota has last refused. It is local, so no command may depend on it.</summary>
     public ImmutableDictionary<int, Footprint> Refused { get; private set; } =
         ImmutableDictionary<int, Footprint>.Empty;
 
-    public void Add(byte[] key, Footprint growth, bool isNew)
+    public void Add(byte[] key, Footprint growth)
     {
-        var index = growth == default ? -1 : quotas.IndexOf(key);
+        if (growth != default && Quotas.IndexOf(key) is >= 0 and var index)
+        {
+            Add(index, growth);
+        }
+    }
+
+    public void AddSurcharge(byte[] key, long bytes)
+    {
+        var index = Quotas.IndexOf(key);
         if (index < 0)
         {
             return;
         }
 
-        if (_saved[index] is null)
+        Add(index, Footprint.InMemory(bytes));
+        Surcharges = Surcharges.SetItem(index, Surcharges.GetValueOrDefault(index) + bytes);
+        if (ExemptGrowth.IsZnodeTimer(key))
         {
-            _saved[index] = _used[index];
-            _changed.Add(index);
-        }
-
-        _used[index] += growth;
-        if (key[0] != (byte)KeySpace.Catalog)
-        {
-            _growth[index] += growth;
-            _hasNewKey[index] |= isNew;
+            TimerBytes += bytes;
+            _timerGrowth[index] += bytes;
         }
     }
 
@@ -55,11 +93,11 @@ internal sealed class PrefixCounters(PrefixQuotas quotas, KeyNode? root)
         foreach (var index in _changed)
         {
             _saved[index] = null;
-            _growth[index] = default;
-            _hasNewKey[index] = false;
+            _timerGrowth[index] = 0;
         }
 
         _changed.Clear();
+        _savedTotals = (Covered, TimerBytes, Surcharges);
     }
 
     public void RollBack()
@@ -68,18 +106,20 @@ internal sealed class PrefixCounters(PrefixQuotas quotas, KeyNode? root)
         {
             _used[index] = _saved[index]!.Value;
         }
+
+        (Covered, TimerBytes, Surcharges) = _savedTotals;
     }
 
-    /// <summary>
-    /// Returns false if a prefix is beyond its quota, and has grown or got a new key since <see cref="Save"/>.
-    /// </summary>
+    /// <summary>Returns false if a prefix has grown since <see cref="Save"/>, and is beyond its quota.</summary>
     public bool TryAdmit()
     {
         foreach (var index in _changed)
         {
-            var growth = _growth[index];
-            var limit = quotas.All[index].Limit;
-            if (_hasNewKey[index] ? _used[index].IsWithin(limit) : growth.Fits(limit - _used[index]))
+            // A stopped timer pays for nothing else. A delete can start a timer in a full prefix, so a client could
+            // otherwise turn timers into data beyond its quota.
+            var growth = _used[index] - _saved[index]!.Value + Footprint.InMemory(Math.Max(0, -_timerGrowth[index]));
+            var limit = Quotas.All[index].Limit;
+            if (growth.Fits(limit - _used[index]))
             {
                 continue;
             }
@@ -95,4 +135,19 @@ internal sealed class PrefixCounters(PrefixQuotas quotas, KeyNode? root)
 
         return true;
     }
+
+    private void Add(int index, Footprint growth)
+    {
+        if (_saved[index] is null)
+        {
+            _saved[index] = _used[index];
+            _changed.Add(index);
+        }
+
+        Covered -= GetCovered(index);
+        _used[index] += growth;
+        Covered += GetCovered(index);
+    }
+
+    private Footprint GetCovered(int index) => Footprint.Min(_used[index], Quotas.All[index].Limit);
 }

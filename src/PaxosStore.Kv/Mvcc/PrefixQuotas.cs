@@ -6,7 +6,11 @@ namespace PaxosStore.Kv.Mvcc;
 /// <summary>The immutable table of prefix quotas, with an index from internal keys to their quota.</summary>
 internal sealed class PrefixQuotas
 {
+    // A client may choose any limit. This bound exceeds every real store, and keeps the sum from overflowing.
+    private const long MaxSummedBytes = long.MaxValue / (2 * Costs.MaxQuotas);
+
     private readonly (byte[] Start, byte[] End, int Quota)[] _ranges;
+    private readonly HashSet<string> _applications;
 
     /// <param name="quotas">The quotas.</param>
     /// <param name="getRanges">Returns the half-open ranges of internal keys that count against a quota.</param>
@@ -18,6 +22,8 @@ internal sealed class PrefixQuotas
         All = [.. quotas.OrderBy(quota => quota.Space).ThenBy(quota => quota.Prefix, StringComparer.Ordinal)];
         _ranges = [.. All.SelectMany((quota, i) => getRanges(quota).Select(range => (range.Start, range.End, i)))];
         Array.Sort(_ranges, static (x, y) => ByteOrder.Instance.Compare(x.Start, y.Start));
+        _applications = [.. All.Select(quota => quota.Application).Where(name => name.Length > 0)];
+        Sum = Footprint.Sum(All.Select(quota => Footprint.Min(quota.Limit, Footprint.InMemory(MaxSummedBytes))));
         var hash = new StateHash(9);
         hash.Add(ByteCodec.Encode(Write));
         Hash = All.IsEmpty ? 0 : hash.End();
@@ -27,6 +33,9 @@ internal sealed class PrefixQuotas
 
     public ImmutableArray<PrefixQuota> All { get; }
 
+    /// <summary>The sum of the limits.</summary>
+    public Footprint Sum { get; }
+
     /// <summary>The contribution to the state's checksum.</summary>
     public UInt128 Hash { get; }
 
@@ -35,6 +44,9 @@ internal sealed class PrefixQuotas
 
     public bool HasOverlap =>
         _ranges.Zip(_ranges.Skip(1)).Any(pair => ByteOrder.Instance.Compare(pair.First.End, pair.Second.Start) > 0);
+
+    /// <summary>Returns whether a quota names this application.</summary>
+    public bool HasApplication(string name) => _applications.Contains(name);
 
     /// <summary>Returns the position in <see cref="All"/> of an internal key's quota, or -1.</summary>
     public int IndexOf(ReadOnlySpan<byte> key)
@@ -58,8 +70,8 @@ internal sealed class PrefixQuotas
     }
 
     /// <summary>
-    /// Returns the usage of each quota. It adds the sizes of whole subtrees: a scan of a million keys would stall all
-    /// members at the same slot, and leases could expire meanwhile.
+    /// Returns the size of each quota's keys. It adds the sizes of whole subtrees: a scan of a million keys would stall
+    /// all members at the same slot, and leases could expire meanwhile.
     /// </summary>
     public Footprint[] Measure(KeyNode? root)
     {

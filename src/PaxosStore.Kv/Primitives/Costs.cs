@@ -251,7 +251,8 @@ internal static class Costs
     // The parts of the store.
 
     /// <summary>
-    /// The history of a full store, one command, each cache and all ZooKeeper sessions get an eighth each.
+    /// The history of a full store, one command, each cache and all ZooKeeper sessions get an eighth each. An eighth
+    /// also remains for the data without a quota.
     /// </summary>
     public const int PartDivisor = 8;
 
@@ -264,16 +265,13 @@ internal static class Costs
     /// <summary>The reserve of a small store.</summary>
     public const long MinReserveBytes = 1 << 20;
 
-    /// <summary>The most bytes that an ordinary command may put and still use the reserve.</summary>
+    /// <summary>The most bytes that an ordinary command may add and still use the reserve.</summary>
     public const int MaxReserveWriteBytes = 8 << 10;
 
-    /// <summary>The longest TTL of a lease that counts as one of an election, and may use the whole reserve.</summary>
-    public const int MaxElectionTtlSeconds = 600;
+    /// <summary>The longest TTL of a lease that may use the reserve.</summary>
+    public const int MaxShortTtlSeconds = 600;
 
-    /// <summary>The most by which an overwrite may grow and count as one of an election.</summary>
-    public const int MaxElectionGrowthBytes = 128;
-
-    /// <summary>The leases of etcd's API get a quarter of the memory.</summary>
+    /// <summary>The leases of etcd's API get a quarter of the memory that no quota has reserved.</summary>
     public const int LeaseShareDivisor = 4;
 
     /// <summary>The leases that even the smallest store allows.</summary>
@@ -282,7 +280,13 @@ internal static class Costs
     /// <summary>The leases that a caller gets although others have used up the share: enough for Kubernetes.</summary>
     public const int FirstLeases = 256;
 
-    /// <summary>Consul's catalog gets half of the memory.</summary>
+    /// <summary>The sessions that an application with a quota always gets.</summary>
+    public const int FirstSessions = 16;
+
+    /// <summary>The most that such a session may take, with the node that Consul's API adds for it.</summary>
+    public const int MaxFirstSessionBytes = 4 << 10;
+
+    /// <summary>Consul's catalog gets half of the memory that no quota has reserved.</summary>
     public const int CatalogShareDivisor = 2;
 
     /// <summary>The catalog that even the smallest store allows.</summary>

@@ -32,6 +32,10 @@ public readonly record struct Footprint(long Bytes, long MemoryBytes)
     public static Footprint Max(Footprint x, Footprint y) =>
         new(Math.Max(x.Bytes, y.Bytes), Math.Max(x.MemoryBytes, y.MemoryBytes));
 
+    /// <summary>Returns the smaller of two sizes in each part.</summary>
+    public static Footprint Min(Footprint x, Footprint y) =>
+        new(Math.Min(x.Bytes, y.Bytes), Math.Min(x.MemoryBytes, y.MemoryBytes));
+
     /// <summary>Returns whether this growth leaves no deficit. A part that has not grown always fits.</summary>
     /// <param name="freeAfter">The free space after the growth, which is negative beyond a limit.</param>
     internal bool Fits(Footprint freeAfter) =>

@@ -57,6 +57,9 @@ public enum KvErrorCode
     /// <summary>The prefix has no quota.</summary>
     QuotaNotFound = 22,
 
+    /// <summary>The store has no space for the quota, beside the other quotas and the data without one.</summary>
+    QuotaDoesNotFit = 23,
+
     /// <summary>The request exceeds the work budget, or writes more than one request may. Split it.</summary>
     TooCostly = 15,
 

@@ -58,6 +58,7 @@ public sealed class KvException : Exception
                 $"A quota needs a prefix, or a valid znode path outside /zookeeper. Prefix and name may have "
                     + $"{PrefixQuota.MaxTextBytes} bytes each, and a store may have {PrefixQuota.MaxCount} quotas.",
             KvErrorCode.QuotaOverlaps => "The prefix overlaps another one with a quota. See 'paxosctl quota list'.",
+            KvErrorCode.QuotaDoesNotFit => "The quota does not fit into the store. See 'paxosctl quota list'.",
             KvErrorCode.QuotaNotFound => "The prefix has no quota. See 'paxosctl quota list'.",
             KvErrorCode.DefragmentFailed =>
                 "The member can't write a snapshot or delete its old files. Run 'paxosctl doctor' for the cause.",

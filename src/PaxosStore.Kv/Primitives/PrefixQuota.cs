@@ -2,10 +2,12 @@ using System.Text;
 
 namespace PaxosStore.Kv.Primitives;
 
-/// <summary>A limit on the live keys under a prefix, or on a znode with its descendants.</summary>
+/// <summary>The space of the live keys under a prefix, or of a znode with its descendants.</summary>
 /// <param name="Space"><see cref="KeySpace.User"/>, which also holds Consul's keys, or the znodes.</param>
 /// <param name="Prefix">The prefix of the keys, or the path of the znode.</param>
-/// <param name="Application">The name that warnings and metrics show. It may be empty.</param>
+/// <param name="Application">
+/// The name that warnings and metrics show, and that of the user who always gets some leases. It may be empty.
+/// </param>
 /// <param name="Limit">The most that the keys may take of the store's bytes and of its memory.</param>
 public sealed record PrefixQuota(KeySpace Space, string Prefix, string Application, Footprint Limit)
 {

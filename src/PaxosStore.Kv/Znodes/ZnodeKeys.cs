@@ -37,7 +37,7 @@ internal static class ZnodeKeys
     /// The sessions that run without a client that has signed in, keyed by session ID. The value is the log time at
     /// which that ends.
     /// </summary>
-    public const byte Unadmitted = (byte)'u';
+    public const byte Unadmitted = ExemptGrowth.UnadmittedTable;
 
     public static byte[] Of(byte table, string path)
     {

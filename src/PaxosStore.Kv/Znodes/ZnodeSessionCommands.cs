@@ -10,7 +10,7 @@ namespace PaxosStore.Kv.Znodes;
 /// Opens a ZooKeeper session, or moves an existing session to a new connection. Fails with
 /// <see cref="KvErrorCode.SessionNotFound"/> if the session has ended or the secret is wrong. It may use the quota
 /// reserve, because a client must connect before it can delete data. Fails with <see cref="KvErrorCode.ShareExceeded"/>
-/// if its owner already has its fair share of the sessions, which together may take an eighth of the quota.
+/// if its owner already has its fair share of the sessions, which together may take an eighth of the rest.
 /// </summary>
 /// <param name="Id">The session to resume or to open; 0 opens one with a generated ID.</param>
 /// <param name="Secret">The hash of the session's password.</param>
@@ -45,7 +45,11 @@ public sealed record ZnodeConnectCommand(long Id, ReadOnlyMemory<byte> Secret, i
 
     /// <summary>A client needs a session even to read or to delete, so any store takes some sessions.</summary>
     internal override bool PassesFullReserve(KvState state) =>
-        Resumes || CountSessions(state) * SessionBytes <= state.Quota.CommonReserve.MemoryBytes;
+        Resumes || CountSessions(state) * SessionBytes <= state.Quota.Reserve.MemoryBytes / 4;
+
+    internal override bool UsesLeaseSpace(KvState state) =>
+        state.Store.Quotas.HasApplication(Owner)
+        && state.Store.Reader.CountUnder(ZnodeKeys.SessionsOf(Owner)) < Costs.FirstSessions;
 
     internal override KvResult Apply(KvState state)
     {
@@ -59,19 +63,13 @@ public sealed record ZnodeConnectCommand(long Id, ReadOnlyMemory<byte> Secret, i
             return new RefusedResult(KvErrorCode.SessionNotFound);
         }
 
-        if (!Resumes && !HasCapacityForSession(state))
+        if (!Resumes && !HasCapacityForSession(state) && !UsesLeaseSpace(state))
         {
             return new RefusedResult(KvErrorCode.ShareExceeded);
         }
 
-        // A member opens the session in its own name, before the client has signed in.
-        if (Owner.Length > 0)
-        {
-            store.Leases.Grantee = Owner;
-        }
-
         store.Begin();
-        if (!ZnodeRenewCommand.TryRenew(state, id, LifetimeMs, IsUnadmitted))
+        if (!ZnodeRenewCommand.TryRenew(state, id, LifetimeMs, IsUnadmitted, Owner.Length > 0 ? Owner : null))
         {
             return new RefusedResult(KvErrorCode.PermissionDenied);
         }
@@ -136,7 +134,7 @@ public sealed record ZnodeRenewCommand(ZnodeSession Session, int LifetimeMs) : K
         new(ZnodeSession.Read(ref reader), reader.Int()) { IsUnadmitted = reader.Flag() };
 
     /// <summary>Extends a session within a request of the store. Changes nothing if it returns false.</summary>
-    internal static bool TryRenew(KvState state, long id, int lifetimeMs, bool isUnadmitted)
+    internal static bool TryRenew(KvState state, long id, int lifetimeMs, bool isUnadmitted, string? owner = null)
     {
         var store = state.Store;
         var deadline = state.LogTime + TimeSpan.FromMilliseconds(Math.Max(1, lifetimeMs));
@@ -149,7 +147,7 @@ public sealed record ZnodeRenewCommand(ZnodeSession Session, int LifetimeMs) : K
             return false;
         }
 
-        store.Leases.Set(id, deadline, state.LogTime, LeaseEnding.Znodes);
+        store.Leases.Set(id, deadline, state.LogTime, LeaseEnding.Znodes, owner);
 
         // The mark records by when the client must sign in. Leave it alone while the store is frozen by a migration or
         // the CORRUPT alarm: no key may change then, and no session expires.

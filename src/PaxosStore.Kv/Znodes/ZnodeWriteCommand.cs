@@ -47,8 +47,8 @@ public sealed record ZnodeWriteCommand(
             .Flag(EnforcesQuota);
 
     /// <summary>The first ephemeral znode of an election also creates the child counters of its parent.</summary>
-    internal override bool IsPermanent(KeyVersion created) =>
-        created.Lease == 0 && created.Key[1] != ZnodeKeys.Counters;
+    internal override bool IsShortLived(KvState state) =>
+        state.Store.FindCreated().All(key => key.Lease != 0 || key.Key[1] == ZnodeKeys.Counters);
 
     /// <summary>Requires only a valid user. Each operation checks the znode ACLs.</summary>
     internal override KvErrorCode Check(in Authorizer caller) => caller.CheckUser();

@@ -1,3 +1,4 @@
+using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.History;
 using PaxosStore.Kv.Keys;
@@ -5,6 +6,7 @@ using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Restore;
+using PaxosStore.Kv.Users;
 using PaxosStore.Kv.Znodes;
 using static PaxosStore.Kv.Primitives.KvErrorCode;
 
@@ -50,6 +52,7 @@ public sealed class SharingTests
 
         Assert.Equal(1, _store.Get("consul/lock").Count);
         Assert.Equal(full, _store.Try(Put("permanent", 1)));
+        Assert.Equal(full, _store.Try(new LeaseGrantCommand(2, 3_600)));
         Assert.Equal(full, _store.Try(Put("leased but large", 9_000, lease: 1)));
         Assert.Equal(full, _store.Try(Txn(Put("leased", 1, lease: 1), Put("permanent", 1))));
         Assert.Equal(full, _store.Try(Create(Connect(), "/permanent")));
@@ -57,79 +60,107 @@ public sealed class SharingTests
 
     [Theory]
     [InlineData(true, 100_000, MiB + (MiB / 4))]
-    [InlineData(false, 7_000, MiB + (MiB / 2))]
+    [InlineData(false, 7_000, 2 * MiB)]
     public void The_history_of_overwrites_in_a_full_store_is_bounded(bool compacts, int bytes, int maxBytes)
     {
         _store.Configure(MiB, compacts ? Retention.Default : default);
         Accept(Put("key", bytes));
         Fill();
 
-        var errors = Enumerable.Range(0, 100).Select(_ => _store.Try(Put("key", bytes))).ToList();
+        var errors = Enumerable.Range(0, 200).Select(_ => _store.Try(Put("key", bytes))).ToList();
 
         Assert.Equal((None, compacts), (errors[0], !errors.Contains(NoSpace)));
         Assert.InRange(_store.View.Used.Bytes, 0, maxBytes);
-        Accept(new LeaseGrantCommand(1, 30), Put("leader", 3, lease: 1));
     }
 
     [Fact]
-    public void The_events_of_several_writers_leave_space_for_the_locks_of_a_large_holder()
+    public void Events_with_a_long_TTL_leave_the_reserve_to_elections()
     {
-        Accept(new LeaseGrantCommand(1, 30) { Origin = Greedy }, Put("large", 700_000, lease: 1));
-        Fill();
-        for (var id = 2; id < 6; id++)
-        {
-            Accept(new LeaseGrantCommand(id, 3_600) { Origin = new Author(ChangeSource.Etcd, address: $"{id}") });
-            Assert.Equal(NoSpace, _store.RunUntilRefused(i => Put($"event/{id}/{i}", 700, lease: id)));
-        }
+        Accept(Put("kubernetes/lease", 500), new LeaseGrantCommand(1, 3_600));
 
-        Accept(new LeaseGrantCommand(9, 30) { Origin = Greedy }, Put("leader", 3, lease: 9));
-    }
+        Assert.Equal(NoSpace, _store.RunUntilRefused(i => Put($"event/{i}", 700, lease: 1)));
 
-    [Theory]
-    [InlineData(15)]
-    [InlineData(3_600)]
-    public void A_Lease_of_Kubernetes_may_grow_after_a_flood_of_leased_keys_and_of_growing_objects(int ttl)
-    {
-        Accept([.. Enumerable.Range(0, 100).Select(i => Put($"object/{i}", 0))]);
-        Accept(Put("kubernetes/lease", 500), new LeaseGrantCommand(1, ttl) { Origin = Greedy });
-        Fill();
-        Assert.Equal(NoSpace, _store.RunUntilRefused(i => Put($"object/{i}", 7_000)));
-        Assert.Equal(NoSpace, _store.RunUntilRefused(i => Put($"event/{i}", 0, lease: 1)));
-
-        Accept(Put("kubernetes/lease", 600), Put("kubernetes/lease", 700), Put("kubernetes/lease", 800));
+        Assert.InRange(_store.View.Charged.Bytes, MiB - 1_000, MiB);
+        Accept(new LeaseGrantCommand(2, 30), Put("leader", 3_000, lease: 2), Put("kubernetes/lease", 3_000));
     }
 
     [Fact]
-    public void Sessions_and_released_locks_of_Consul_leave_half_of_the_reserve()
+    public void An_application_writes_and_elects_through_all_APIs_although_others_have_used_up_the_reserve()
     {
-        Accept(ExtremeCommandTests.RegisterNode);
-        Fill();
-        var session = Assert.IsType<SessionResult>(_store.Run(CreateSession with { Origin = Greedy })).Session.Id;
-        var large = ExtremeCommandTests.RegisterNode.Node with { Name = "b", Address = new string('n', 9_000) };
-
-        Assert.Equal(
-            NoSpace,
-            _store.Try(new SessionCreateCommand(CreateSession.Session with { Node = large.Name }, large))
-        );
-        Assert.Equal(NoSpace, _store.RunUntilRefused(i => Lock(i, i % 2 == 0 ? ConsulVerb.Lock : ConsulVerb.Unlock)));
-        Assert.InRange(_store.View.Charged.Bytes, MiB, MiB + (MiB / 2));
-
-        ConsulTxnCommand Lock(int step, ConsulVerb verb) =>
-            new([new ConsulKvOp(verb, Bytes.Of($"lock/{step / 2}")) { Session = session, Value = new byte[7_000] }]);
-    }
-
-    [Theory]
-    [InlineData(15)]
-    [InlineData(3_600)]
-    public void One_writer_of_small_leased_keys_leaves_half_of_the_reserve_also_after_a_snapshot(int ttl)
-    {
-        Accept(new LeaseGrantCommand(1, ttl) { Origin = Greedy });
-        _store.RunUntilRefused(i => Put($"event/{i}", 7_000, lease: 1));
+        var shop = AddShop();
+        Accept(Create(Connect(), "/shop"), new LeaseGrantCommand(1, 60));
+        Assert.Equal(NoSpace, Fill());
+        Assert.InRange(_store.View.Charged.Bytes, 0, MiB - 200_000);
+        _store.RunUntilRefused(i => Put($"lock/{i}", 7_000, lease: 1));
+        Assert.Equal(NoSpace, _store.RunUntilRefused(i => Put($"k{i}", 0, lease: 1)));
         _store = _store.On(Bytes.Restore(Bytes.Snapshot(_store.View)));
 
-        Assert.Equal(NoSpace, _store.RunUntilRefused(i => Put($"{i}", 0, lease: 1)));
-        Assert.InRange(_store.View.Charged.Bytes, MiB, MiB + (MiB / 2));
-        Accept(new LeaseGrantCommand(2, 30) { Origin = Modest }, Put("leader", 3, lease: 2));
+        Accept(Put("consul/shop/data", 50_000), new WriteCommand(new PutOp(Bytes.Of("consul/shop/t"), default) { TtlSeconds = 3_600 }));
+        Accept([.. Enumerable.Repeat(new LeaseGrantCommand(0, 3_600) { Caller = shop }, 256)]);
+        var create = new SessionCreateCommand(CreateSession.Session, ExtremeCommandTests.RegisterNode.Node) { Caller = shop with { User = "token" } };
+        var session = Assert.IsType<SessionResult>(_store.Run(create)).Session.Id;
+        Accept(new ConsulTxnCommand([new ConsulKvOp(ConsulVerb.Lock, Bytes.Of("shop/lock")) { Session = session }]));
+        Accept([.. Enumerable.Repeat(create, 15)]);
+        Accept([.. Enumerable.Range(100, 16).Select(ConnectShop)]);
+        Accept(Create(ZnodeSession.Find(_store.View, 100)!.Value, "/shop/n", 20_000, CreateMode.EphemeralSequential));
+
+        KvCommand[] further = [new LeaseGrantCommand(0, 30) { Caller = shop }, create];
+        Assert.All(further, command => Assert.NotEqual(None, _store.Try(command)));
+        Assert.Equal(QuotaExceeded, _store.Try(Put("consul/shop/more", 50_000)));
+        Assert.False(_store.View.IsOvercommitted);
+
+        static KvCommand ConnectShop(int id) => new ZnodeConnectCommand(id, new byte[32], 10_000) { Owner = "shop" };
+    }
+
+    [Fact]
+    public void A_quota_must_fit_beside_the_others_and_the_data_but_can_always_be_lowered()
+    {
+        const long Most = MiB - (MiB / 8) - StoreDivision.LeaseSpaceBytes;
+        Assert.Equal(QuotaDoesNotFit, _store.Try(Set("a/", Most + 1)));
+        Assert.Equal(QuotaDoesNotFit, _store.Try(Set("a/", long.MaxValue)));
+        Accept(Set("a/", Most), Put("rest", 120_000));
+        Assert.Equal((QuotaDoesNotFit, NoSpace), (_store.Try(Set("b/", 1)), _store.Try(Put("more", 20_000))));
+
+        Accept(Set("a/", 100_000), Put("c/1", 600_000));
+        Assert.Empty(_store.View.Alarms);
+        Assert.Equal(QuotaDoesNotFit, _store.Try(Set("a/", 300_000)));
+
+        Accept(Set("c/", 1_000));
+        Assert.Equal(QuotaExceeded, _store.Try(Put("c/2", 1)));
+        Accept(Put("a/1", 99_000));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void The_limit_of_the_store_wins_over_quotas_that_no_longer_fit(bool isRestored)
+    {
+        _store.Configure(8 * MiB, Retention.Default);
+        Accept(Set("a/", 3 * MiB), Set("b/", 3 * MiB), Put("a/1", 700_000));
+        var image = RestoreTests.ImageOf(_store, 1);
+        _store = isRestored ? new StateMachineHarness() : _store;
+        _store.Configure(MiB, Retention.Default);
+        Accept(isRestored ? [new RestoreBeginCommand(image.Offer), .. image.Pieces(), new RestoreCommitCommand(1)] : []);
+
+        Assert.True(_store.View.IsOvercommitted);
+        Assert.Equal((1, 2), (_store.Get("a/1").Count, _store.View.MeasureQuotas().Count));
+        Accept(Put("rest", 100_000), Put("b/1", 200_000));
+        Assert.Equal(NoSpace, _store.Try(Put("b/2", 200_000)));
+
+        Accept(new WriteCommand(new DeleteRangeOp(Bytes.AllKeys)), Set("a/", 300_000), Set("b/", 300_000));
+        Assert.False(_store.View.IsOvercommitted);
+    }
+
+    [Fact]
+    public void Without_automatic_compaction_history_stops_all_quotas_until_a_client_compacts()
+    {
+        _store.Configure(MiB, retention: default);
+        Accept(Set("a/", 200_000), Set("b/", 200_000));
+
+        Assert.Equal(NoSpace, _store.RunUntilRefused(_ => Put("a/1", 100_000)));
+
+        Assert.Equal(NoSpace, _store.Try(Put("b/1", 100_000)));
+        Accept(new CompactCommand(_store.View.Revision), Put("b/1", 100_000));
     }
 
     [Fact]
@@ -236,7 +267,8 @@ public sealed class SharingTests
 
         Accept(new ConsulTxnCommand([acquire]), new ConsulTxnCommand([acquire]));
         var locked = _store.View.Charged;
-        Assert.Equal(KeyVersion.SizeOf(CatalogKeys.Delay("consul/lock"u8), default), (locked - unlocked).Bytes);
+        var delayBytes = KeyVersion.SizeOf(CatalogKeys.Delay("consul/lock"u8), default) + Costs.LeaseBytes;
+        Assert.Equal(delayBytes, (locked - unlocked).Bytes);
 
         _store = _store.On(Bytes.Restore(Bytes.Snapshot(_store.View)));
         Assert.Equal(locked, _store.View.Charged);
@@ -315,7 +347,6 @@ public sealed class SharingTests
 
         Assert.Equal(QuotaExceeded, _store.Try(Put("a/1", 1_001)));
         Assert.Equal(QuotaExceeded, _store.Try(Create(session, "/b")));
-        Assert.Equal(QuotaExceeded, _store.Try(Txn(Put("a/3", 1_000), delete)));
         Accept(Put("a/1", 1_000), Put("a/1", 900), Txn(Put("a/1", 1_500), delete));
         Accept(new ZnodeWriteCommand(session, [], [new ZnodeDelete("/a/b")]));
         Accept(new QuotaRemoveCommand(KeySpace.User, "a/"), Put("a/1", 5_000));
@@ -346,7 +377,7 @@ public sealed class SharingTests
         var errors = Enumerable.Range(0, 20).Select(LockAndEnd).ToList();
 
         Assert.Equal((None, QuotaExceeded), (errors[0], errors[^1]));
-        Assert.InRange(_store.View.Charged.Bytes, 0, 20_000);
+        Assert.InRange(_store.View.MeasureQuotas()[0].Used.Bytes, 1, 10_000);
         _store.Tick(61);
         Assert.Equal(None, LockAndEnd(0));
 
@@ -380,7 +411,7 @@ public sealed class SharingTests
     [InlineData("other/", MiB)]
     public void Lock_delays_stay_bounded_when_each_round_replaces_the_keys_without_growing(string limited, int maxBytes)
     {
-        Accept(ExtremeCommandTests.RegisterNode, Set(limited, 200_000));
+        Accept(ExtremeCommandTests.RegisterNode, Set(limited, limited == "consul/" ? 400_000 : 1));
         var create = new SessionCreateCommand(CreateSession.Session with { LockDelay = TimeSpan.FromSeconds(60) });
         var sessions = Enumerable.Range(0, 50).Select(_ => ((SessionResult)_store.Run(create)).Session.Id).ToList();
 
@@ -463,6 +494,16 @@ public sealed class SharingTests
         int bytes = 0,
         CreateMode mode = CreateMode.Persistent
     ) => new(session, [], [new ZnodeCreate(path, new byte[bytes], ZnodeAcl.Open, mode)]);
+
+    /// <summary>Adds an application with two quotas, its user, and a user like that of a token of Consul.</summary>
+    private Caller AddShop()
+    {
+        Accept(new QuotaSetCommand(new(KeySpace.User, "consul/shop/", "shop", Footprint.InMemory(100_000))));
+        Accept(new QuotaSetCommand(new(KeySpace.Znodes, "/shop", "shop", Footprint.InMemory(100_000))));
+        Accept(new RoleAddCommand("shop"), new UserAddCommand("shop", null), new UserAddCommand("token", null));
+        Accept(new UserRoleCommand("token", "shop", Grant: true));
+        return new Caller("shop", _store.View.Auth.Revision);
+    }
 
     private ZnodeSession Connect() =>
         Assert.IsType<ZnodeConnectResult>(_store.Run(new ZnodeConnectCommand(0, new byte[32], 10_000))).Session;

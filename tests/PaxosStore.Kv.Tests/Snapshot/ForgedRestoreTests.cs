@@ -1,3 +1,4 @@
+using PaxosStore.Simulator.FullSystem;
 using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
@@ -183,7 +184,7 @@ public class ForgedRestoreTests
 
     private static void Exercise(StateMachineHarness machine, Random random)
     {
-        var generator = new CommandGenerator(random, machine);
+        var generator = new CommandGenerator(random, () => machine.View);
         machine.RunAll([.. Enumerable.Range(0, 20).Select(_ => generator.NextCommand(generator.Pick(LaterCommands)))]);
         machine.Tick(1_000);
         machine.Tick(100_000);

@@ -1,3 +1,4 @@
+using PaxosStore.Simulator.FullSystem;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.History;
@@ -38,7 +39,7 @@ public class ReadBackPropertyTests
     [InlineData(typeof(ZnodeOp))]
     public void Every_command_and_operation_has_a_generator(Type baseType)
     {
-        var generator = new CommandGenerator(new Random(1), new StateMachineHarness());
+        var generator = new CommandGenerator(new Random(1), () => new StateMachineHarness().View);
 
         Assert.All(CommandGenerator.Subtypes(baseType), type => Assert.IsType(type, generator.Next(type)));
     }
@@ -81,7 +82,7 @@ public class ReadBackPropertyTests
             machine.RaiseLevel(FeatureLevel.Latest);
         }
 
-        var generator = new CommandGenerator(new Random(seed), machine);
+        var generator = new CommandGenerator(new Random(seed), () => machine.View);
         if (!generator.OneIn(5))
         {
             Populate(machine);

@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using PaxosStore.Simulator.FullSystem;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Keys;
@@ -514,7 +515,7 @@ public class RestoreTests
             var image = ImageOf(ReadBackPropertyTests.RunHistory(seed, accepted: []));
             var steady = ReadBackPropertyTests.RunHistory(seed + 100, accepted: []);
             var restarting = steady.On(Bytes.Restore(Bytes.Snapshot(steady.View)));
-            var generator = new CommandGenerator(new Random(seed), steady);
+            var generator = new CommandGenerator(new Random(seed), () => steady.View);
             var pieces = image.Pieces((int)(image.Offer.Length / 5) + 1);
             KvCommand[] steps = [new RestoreBeginCommand(image.Offer), .. pieces, new RestoreCommitCommand(Id)];
             foreach (var step in steps.Concat(Enumerable.Range(0, 5).Select(_ => Other())))

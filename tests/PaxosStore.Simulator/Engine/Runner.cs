@@ -33,6 +33,7 @@ internal static class Runner
         defects ??= Defects.None;
         IRun simulation =
             plan.IsQuotaRun ? new FullSystem.QuotaRun(plan.Seed, trace)
+            : plan.IsNeighbourRun ? new FullSystem.NeighbourRun(plan.Seed, defects, trace)
             : plan.Story == Story.None ? new Simulation(plan, defects, trace)
             : new Stories.StoryRun(plan, defects, trace);
         try

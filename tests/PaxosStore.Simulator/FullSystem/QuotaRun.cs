@@ -1,4 +1,3 @@
-using System.Text;
 using PaxosStore.Consensus;
 using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv;
@@ -64,7 +63,7 @@ internal sealed class QuotaRun(ulong seed, Trace trace) : IRun
         }
     }
 
-    private static KvStateMachine Reload(KvView view)
+    public static KvStateMachine Reload(KvView view)
     {
         using var reader = new KvSnapshotReader();
         foreach (var chunk in KvSnapshot.Write(view, chunkBytes: 4_096))
@@ -74,44 +73,6 @@ internal sealed class QuotaRun(ulong seed, Trace trace) : IRun
 
         return reader.Complete();
     }
-
-    private static Footprint Recount(KvView view, PrefixQuota quota) =>
-        Measure(ListKeys(view, quota).Concat(ListLockDelays(view, quota)));
-
-    private static IEnumerable<KeyVersion> ListLockDelays(KvView view, PrefixQuota quota) =>
-        from key in KeyTree.Heads(view.Root)
-        where !key.IsTombstone && key.Space == KeySpace.Catalog && quota.Space == KeySpace.User
-        where Encoding.UTF8.GetString(key.Name.Span).StartsWith($"d{quota.Prefix}", StringComparison.Ordinal)
-        select key;
-
-    /// <summary>Adds the sizes that the documentation gives.</summary>
-    private static Footprint Measure(IEnumerable<KeyVersion> keys)
-    {
-        var sum = default(Footprint);
-        foreach (var key in keys)
-        {
-            var inMemory = key.Space == KeySpace.User && key.Value.Length > 256 ? 24 : key.Value.Length;
-            sum += Footprint.InMemory(200 + key.Name.Length) + new Footprint(key.Value.Length, inMemory);
-        }
-
-        return sum;
-    }
-
-    /// <summary>Visits every key. It uses no range of the store.</summary>
-    private static IEnumerable<KeyVersion> ListKeys(KvView view, PrefixQuota quota) =>
-        from key in KeyTree.Heads(view.Root)
-        where !key.IsTombstone && key.Space == quota.Space
-        let name = Encoding.UTF8.GetString(key.Name.Span)
-        where
-            key.Space == KeySpace.User
-                ? name.StartsWith(quota.Prefix, StringComparison.Ordinal)
-                : IsInSubtree(name, quota.Prefix)
-        select key;
-
-    /// <summary>The first letter of a record's name is its table. Those of sessions have no path.</summary>
-    private static bool IsInSubtree(string name, string top) =>
-        name[0] is not ('s' or 'o' or 'u')
-        && $"{name[1..].Replace('\0', '/')}/".StartsWith(top.TrimEnd('/') + '/', StringComparison.Ordinal);
 
     private void TakeStep(int id)
     {
@@ -219,11 +180,9 @@ internal sealed class QuotaRun(ulong seed, Trace trace) : IRun
 
         bool IsExceeded(PrefixQuota quota)
         {
-            var keys = ListKeys(unlimited.View, quota).ToList();
-            var growth = Measure(keys) - Measure(ListKeys(before, quota));
-            var used = Recount(unlimited.View, quota);
-            var hasNewKey = keys.Exists(key => key.CreateRevision > before.Revision);
-            return !used.IsWithin(hasNewKey ? quota.Limit : Footprint.Max(quota.Limit, used - growth));
+            var stopped = Math.Max(0, QuotaRecount.OfTimers(before, quota) - QuotaRecount.OfTimers(unlimited.View, quota));
+            var allowed = QuotaRecount.Of(before, quota) - Footprint.InMemory(stopped);
+            return !QuotaRecount.Of(unlimited.View, quota).IsWithin(Footprint.Max(quota.Limit, allowed));
         }
     }
 
@@ -248,7 +207,7 @@ internal sealed class QuotaRun(ulong seed, Trace trace) : IRun
         );
         foreach (var (i, quota) in View.Quotas.All.Index())
         {
-            var recount = Recount(View, quota);
+            var recount = QuotaRecount.Of(View, quota);
             Footprint[] counts = [_steady.CountedUsage[i], _restarting.CountedUsage[i], View.MeasureQuotas()[i].Used];
             Require(counts.All(count => count == recount), "usage differs from a recount", quota.Prefix);
         }

@@ -50,6 +50,9 @@ internal sealed record Defects
     /// <summary>Gets the bug injected into a whole-store run.</summary>
     public FullSystem.FullSystemDefect SystemDefect { get; init; }
 
+    /// <summary>A write within its quota needs free space in the shared part of the store.</summary>
+    public bool QuotaReservesNothing { get; init; }
+
     // Snapshots.
 
     /// <summary>A node truncates the log when it begins a snapshot.</summary>

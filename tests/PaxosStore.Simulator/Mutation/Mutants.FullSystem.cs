@@ -6,7 +6,7 @@ namespace PaxosStore.Simulator;
 internal sealed partial record Mutant
 {
     /// <summary>Gets whether the mutant requires a whole-store run.</summary>
-    public bool IsFullSystem => Defects.SystemDefect != FullSystemDefect.None || Defects.Files != FileDefect.None;
+    public bool IsFullSystem => Defects.SystemDefect != FullSystemDefect.None || Defects.Files != FileDefect.None || Defects.QuotaReservesNothing;
 
     private static Mutant[] OfWholeStore =>
         [
@@ -291,6 +291,12 @@ internal sealed partial record Mutant
                 72,
                 "a ping is answered, but does not extend its session",
                 FullSystemDefect.PingDoesNotExtend
+            ),
+            new(
+                "quota-reserves-nothing",
+                5,
+                "a write within its quota is refused because others have filled the store",
+                new Defects { QuotaReservesNothing = true }
             ),
         ];
 

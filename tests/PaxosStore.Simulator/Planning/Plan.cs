@@ -59,6 +59,9 @@ internal sealed record Plan
     /// <summary>Gets whether this is a <see cref="FullSystem.QuotaRun"/>, which reads only the seed.</summary>
     public bool IsQuotaRun { get; init; }
 
+    /// <summary>Gets whether this is a <see cref="FullSystem.NeighbourRun"/>, which reads only the seed.</summary>
+    public bool IsNeighbourRun { get; init; }
+
     /// <summary>Gets what is slow in a run of <see cref="SlowPlans"/>, and null in any other.</summary>
     public Slowness? Slowness { get; init; }
 

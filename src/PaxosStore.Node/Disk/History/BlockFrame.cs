@@ -195,7 +195,7 @@ internal readonly record struct BlockFrame(long Offset, BlockSummary Summary, Bl
         if (summary.MainAuthor is { } author)
         {
             writer.Write(author.Name);
-            writer.Write(author.ValueBytes);
+            writer.Write(author.Bytes);
             writer.Write(author.IsAlone);
             writer.Write(author.HasLostValues);
         }

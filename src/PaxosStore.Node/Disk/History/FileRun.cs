@@ -23,8 +23,8 @@ internal sealed record FileRun(
     /// <inheritdoc cref="ClusterMetadata.HistoryId"/>
     public ulong HistoryId { get; } = HistoryFiles.ParseName(Name).HistoryId;
 
-    /// <summary>Gets the approximate space of the values of each block's <see cref="MainAuthor"/>, by name.</summary>
-    public ImmutableSortedDictionary<string, long> ValueBytes { get; private init; } =
+    /// <summary>Gets the approximate space of each block's <see cref="MainAuthor.Bytes"/>, by name.</summary>
+    public ImmutableSortedDictionary<string, long> AuthorBytes { get; private init; } =
         ImmutableSortedDictionary.Create<string, long>(StringComparer.Ordinal);
 
     /// <summary>Gets whether a block has lost the values of its main author.</summary>
@@ -46,7 +46,7 @@ internal sealed record FileRun(
         };
 
     /// <summary>Returns whether one author has made all changes.</summary>
-    public bool IsOnlyOf(string author) => !HasSharedBlock && ValueBytes.Keys.All(name => name == author);
+    public bool IsOnlyOf(string author) => !HasSharedBlock && AuthorBytes.Keys.All(name => name == author);
 
     public IReadOnlyList<HistoryBlock> ReadBlocks() =>
         Read(file =>
@@ -64,10 +64,10 @@ internal sealed record FileRun(
 
         var bytes = main.HasLostValues
             ? 0
-            : (long)block.Values.Bytes * main.ValueBytes / Math.Max(1, block.Values.RawBytes);
+            : ((long)block.Events.Bytes + block.Values.Bytes) * main.Bytes / Math.Max(1L, (long)block.Events.RawBytes + block.Values.RawBytes);
         return this with
         {
-            ValueBytes = ValueBytes.SetItem(main.Name, ValueBytes.GetValueOrDefault(main.Name) + bytes),
+            AuthorBytes = AuthorBytes.SetItem(main.Name, AuthorBytes.GetValueOrDefault(main.Name) + bytes),
             IsThinned = IsThinned || main.HasLostValues,
             HasSharedBlock = HasSharedBlock || !main.IsAlone,
         };

@@ -11,7 +11,7 @@ internal sealed partial class HistoryFiles
     private const int MaxThinnedPerFile = 128;
 
     /// <summary>
-    /// Thins one file: it rewrites the oldest file with values of the largest author, without those values.
+    /// Thins one file: it rewrites the oldest file with values or long keys of the largest author, without those.
     /// </summary>
     /// <remarks>
     /// If the oldest file always went first, one client that overwrites a large value for a minute would end the undo
@@ -30,7 +30,7 @@ internal sealed partial class HistoryFiles
     public string? TryThin(ulong historyId, long maxBytes, long freeBytes)
     {
         var runs = GetRuns(historyId).OrderBy(run => run.Revisions.Through).ToList();
-        var (author, bytes) = runs.SelectMany(run => run.ValueBytes)
+        var (author, bytes) = runs.SelectMany(run => run.AuthorBytes)
             .AggregateBy(share => share.Key, 0L, (sum, share) => sum + share.Value)
             .OrderByDescending(share => share.Value)
             .FirstOrDefault();
@@ -41,9 +41,9 @@ internal sealed partial class HistoryFiles
             return null;
         }
 
-        var oldest = runs.First(run => run.ValueBytes.GetValueOrDefault(author) > 0);
+        var oldest = runs.First(run => run.AuthorBytes.GetValueOrDefault(author) > 0);
         if (
-            bytes - oldest.ValueBytes[author] < maxBytes / 4
+            bytes - oldest.AuthorBytes[author] < maxBytes / 4
             || oldest.Name == _open?.Name
             || _lengths[oldest.Name] > freeBytes
         )

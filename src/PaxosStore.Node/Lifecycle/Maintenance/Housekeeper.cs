@@ -186,14 +186,16 @@ internal sealed partial class Housekeeper(MemberContext context, IKvStore store,
             }
         }
 
+        // The space that the quotas hold free is as unavailable as the used one.
+        var taken = Footprint.Max(view.Charged, view.Division.Reserved + view.Division.RestUsed);
         var isFull = view.HasAlarm(AlarmKind.NoSpace);
         if (isFull && !_hasLoggedFull && view.Cluster.LacksMemory)
         {
-            LogMemoryFull(log, view.Charged.MemoryBytes, settings.MemoryBytes);
+            LogMemoryFull(log, taken.MemoryBytes, settings.MemoryBytes);
         }
         else if (isFull && !_hasLoggedFull)
         {
-            LogFull(log, view.Charged.Bytes, settings.QuotaBytes);
+            LogFull(log, taken.Bytes, settings.QuotaBytes);
         }
         else if (_hasLoggedFull && !isFull)
         {

@@ -87,6 +87,35 @@ public sealed class FullHistoryTests : IHistoryHost, IDisposable
     }
 
     [Fact]
+    public void The_largest_author_loses_the_ends_of_its_long_keys_too()
+    {
+        var (first, firstRevision) = (PutLongKey(), View.Revision);
+        var (revision, value) = WriteOldChanges();
+        for (var i = 0; i < 60; i++)
+        {
+            Apply("batch", new WriteCommand(new DeleteRangeOp(Commands.Prefix("long/"))));
+            PutLongKey();
+            Apply("", new CompactCommand(View.Revision));
+        }
+
+        Restart();
+
+        Assert.Equal(value, ReadAt("app", revision));
+        var filter = new EntryFilter(KeySpace.User, first);
+        Assert.Equal(KvErrorCode.HistoryThinned, Assert.Throws<KvException>(() => Reader.List(filter, firstRevision)).Code);
+        Assert.Empty(Reader.Versions(filter));
+        Assert.InRange(_disk.List().Sum(file => file.Bytes), 0, MaxBytes);
+
+        byte[] PutLongKey()
+        {
+            byte[] key = [.. "long/"u8, .. new byte[ValueBytes]];
+            _random.NextBytes(key.AsSpan(5));
+            Apply("batch", new WriteCommand(new PutOp(key, default)));
+            return key;
+        }
+    }
+
+    [Fact]
     public void A_sole_author_loses_whole_files_which_is_reported_until_they_would_have_expired()
     {
         Flood(30);

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Reflection;
 using System.Text;
+using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.History;
@@ -11,7 +12,7 @@ using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Users;
 using PaxosStore.Kv.Znodes;
 
-namespace PaxosStore.Kv.Tests;
+namespace PaxosStore.Simulator.FullSystem;
 
 /// <summary>
 /// Generates any command from the parameters of its constructor, and throws for a parameter type that it does not know.
@@ -71,18 +72,18 @@ internal sealed class CommandGenerator
     )!;
 
     private readonly Random _random;
-    private readonly StateMachineHarness _machine;
+    private readonly Func<KvView> _getView;
     private readonly int _extremeOdds;
     private int _depth;
 
-    public CommandGenerator(Random random, StateMachineHarness machine)
+    public CommandGenerator(Random random, Func<KvView> getView)
     {
         _random = random;
-        _machine = machine;
+        _getView = getView;
         _extremeOdds = Pick(2, 5, 15);
     }
 
-    private KvView View => _machine.View;
+    private KvView View => _getView();
 
     public static Type[] Subtypes(Type type) => Array.FindAll(ConcreteTypes, type.IsAssignableFrom);
 
@@ -214,7 +215,7 @@ internal sealed class CommandGenerator
     private RevertStep ForZnode(RevertStep step)
     {
         var path = Pick(Paths);
-        return step with { Name = Bytes.Of(path), SeenRevision = View.Find(ZnodeKeys.Node(path))?.ModRevision ?? 0 };
+        return step with { Name = Encoding.UTF8.GetBytes(path), SeenRevision = View.Find(ZnodeKeys.Node(path))?.ModRevision ?? 0 };
     }
 
     private ZnodeSession SessionOf(long id) => new(id, Find(ZnodeKeys.Session(id))?.ModRevision ?? 0);
