@@ -65,7 +65,8 @@ class Member:
 
 def compare_puts(plain, limited):
     for app in range(QUOTAS):
-        subprocess.run(limited.ctl("quota", "set", f"/apps/{app}/", "3MiB"), check=True, stdout=subprocess.DEVNULL)
+        command = limited.ctl("quota", "set", f"/apps/{app}/", "3MiB", "--memory=3MiB")
+        subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
     for number in range(ROUNDS):
         for member in (plain, limited) if number % 2 else (limited, plain):
             member.write_round(number)

@@ -34,7 +34,7 @@ start_store() {
       --listen-client-urls "http://$ip:2379,https://$ip:2479" --advertise-client-urls "http://$ip:2379" \
       --consul-listen-urls "http://$ip:8500" --zookeeper-listen-urls "tcp://$ip:2181" \
       --cert-file server.crt --key-file server.key --trusted-ca-file ca.crt --client-cert-auth \
-      --quota-backend-bytes $((26 << 20))
+      --quota-backend-bytes $((24 << 20))
   done
   check "three members are ready" eventually http a --fail-early 'm[1-3]:2379/readyz'
 }
