@@ -11,7 +11,7 @@ public partial class ArchitectureTests
     public static TheoryData<string, string> Projects { get; } =
         new()
         {
-            { "PaxosStore.Api/Common", "Diagnostics Time Memory Replies Requests Access Listening Health" },
+            { "PaxosStore.Api", "Diagnostics Time Memory Replies Requests Access Listening Health" },
             { "PaxosStore.Api.Etcd", "Metrics Translation Calls Json Routing Recipes Watching Admin Services Http" },
             {
                 "PaxosStore.Api.Consul",
@@ -33,7 +33,7 @@ public partial class ArchitectureTests
     [MemberData(nameof(Projects))]
     public void No_layer_uses_a_later_layer(string path, string order)
     {
-        var library = Assembly.Load(path.Split('/')[0]);
+        var library = Assembly.Load(path);
         var types = Types.InAssembly(library);
         var folders = FindTypesByFolder(path, library);
         var layers = order.Split(' ');
