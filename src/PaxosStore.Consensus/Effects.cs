@@ -90,8 +90,8 @@ public enum StopReason
 }
 
 /// <summary>
-/// The output of one step of a role. <see cref="Roles"/> decides when to perform the effects. The role reuses the
-/// instance in its next step.
+/// The output of one step of a role. Its <see cref="RoleDriver"/> decides when to perform the effects. The role
+/// reuses the instance in its next step.
 /// </summary>
 public sealed class Effects
 {

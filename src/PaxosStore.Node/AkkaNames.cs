@@ -9,8 +9,11 @@ internal static class AkkaNames
     /// <summary>The top actor of a member, under <c>/user</c>.</summary>
     public const string RootActor = "paxosstore";
 
-    /// <summary>The facade actor below it.</summary>
-    public const string FacadeActor = "kv";
+    /// <summary>The actor below it that receives the messages for the facade and for the disk's workers.</summary>
+    public const string StoreInbox = "kv";
+
+    /// <summary>The facade's actor. Peers reach it through the <see cref="StoreInbox"/>.</summary>
+    public const string FacadeActor = "facade";
 
     /// <summary>The actor under <c>/user</c> that exchanges statuses with the peers.</summary>
     public const string StatusActor = "status";

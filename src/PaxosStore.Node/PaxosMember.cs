@@ -7,14 +7,13 @@ using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Actors;
-using PaxosStore.Node.Disk.History;
-using PaxosStore.Node.Disk.Snapshots;
+using PaxosStore.Node.Disk;
 using PaxosStore.Node.Disk.Storage;
-using PaxosStore.Node.Disk.Values;
 using PaxosStore.Node.Facade;
 using PaxosStore.Node.Facts;
 using PaxosStore.Node.Hosting;
 using PaxosStore.Node.Lifecycle.Fencing;
+using PaxosStore.Node.Lifecycle.Joining;
 using PaxosStore.Node.Lifecycle.Maintenance;
 using PaxosStore.Node.Lifecycle.Reporting;
 using PaxosStore.Node.Lifecycle.Startup;
@@ -40,10 +39,7 @@ public sealed class PaxosMember : IAsyncDisposable
     private readonly KvStateMachine _state = new();
     private readonly PaxosKvStore _store;
     private readonly StoreAdmin _admin;
-    private readonly HistoryThread _history;
-    private readonly ValueWorker _values;
-    private readonly RepairWorker _repair;
-    private readonly Scrubber _scrubber;
+    private readonly DiskWorkers _workers;
     private readonly LostFileMonitor _lostFiles;
     private readonly PeerTls? _tls;
     private readonly SplitBrainGuard _guard;
@@ -56,6 +52,9 @@ public sealed class PaxosMember : IAsyncDisposable
     private readonly TaskCompletionSource _released = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly Task _housekeeping;
     private readonly ActorSystem _system;
+    private readonly MemberServices _services;
+    private readonly IActorRef _supervisor;
+    private readonly ITimer _ticks;
     private volatile Task _journalClosed = Task.CompletedTask;
     private volatile bool _isTerminating;
     private int _disposed;
@@ -85,29 +84,35 @@ public sealed class PaxosMember : IAsyncDisposable
         );
         _admin = new StoreAdmin(_context, _store, backups);
         Local = new LocalState(_context, _store, directory.Space, _stopping.Token);
-        _history = new HistoryThread(_context, directory, maxQueuedBytes: _state.Memory.MaxStateBytes / 4, log);
         _state.Clock = () => _context.Elapsed;
-        _state.HistoryStore = _history.Worker;
-
-        _state.Files = directory.Values.Appender;
-        _values = new ValueWorker(_settings.DataDirectory, directory.Values, log, Fail);
-        _repair = new RepairWorker(_context, directory.Values, _state, log, Fail)
-        {
-            PendingRepairs = _writers.PendingRepairs,
-            SnapshotNeeded = () => _context.Routes.Forward(new SnapshotNeeded(), Role.Learner),
-        };
-        _scrubber = new Scrubber(_context.Routes, start.Files, _state, log);
+        _workers = new DiskWorkers(_context, directory, start.Files, _state, _writers.PendingRepairs, log, Fail);
         _lostFiles = new LostFileMonitor(_context, _store, directory, start.Files, _writers.LostFiles, log, Fail);
         _tls = PeerTls.Open(_settings, log, TimeProvider.System);
         _guard = new SplitBrainGuard(_context, _writers.Fencing, directory, _tls, log, Fail, _stopping.Token);
-        _status = new StatusBuilder(_context, _store, directory.Space, _history.Worker, _values, _repair, _tls)
+        _status = new StatusBuilder(_context, _store, directory.Space, _workers, _tls)
         {
             BootstrapAdvice = start.WaitReason,
             Backups = backups,
         };
+        _services = new MemberServices(_context, _writers, _state, _log)
+        {
+            Store = _store,
+            Directory = directory,
+            Snapshots = start.Files,
+            Workers = _workers,
+            Guard = _guard,
+            Fail = Fail,
+            Stopping = _stopping.Token,
+            JournalWriter = journalWriter,
+        };
+
         _system = CreateSystem();
         _ = FailOnTerminationAsync(_system);
-        StartActors(_system, start);
+        _context.Routes.Connect(_system);
+        _supervisor = _system.ActorOf(_services.CreateSupervisor(), AkkaNames.RootActor);
+        _system.ActorOf(Props.Create(() => new PeerLinkLog(_log, new LogThrottle(TimeProvider.System))), "peer-links");
+        _system.ActorOf(Props.Create(() => new StatusActor(_context, _status, _writers.Peers)), AkkaNames.StatusActor);
+        _ticks = _context.StartTicks();
         _housekeeping = RunHousekeepingAsync();
     }
 
@@ -136,7 +141,7 @@ public sealed class PaxosMember : IAsyncDisposable
     /// The cause and the remedies while the member waits with an empty directory that must not bootstrap a cluster;
     /// otherwise null.
     /// </summary>
-    public string? WaitReason => _context.Facts.Life.HasStarted ? null : _status.BootstrapAdvice;
+    public string? WaitReason => _context.Facts.HasStarted ? null : _status.BootstrapAdvice;
 
     /// <summary>Completes, with the reason, when the member must stop.</summary>
     public Task<string> Failed => _failed.Task;
@@ -172,6 +177,11 @@ public sealed class PaxosMember : IAsyncDisposable
     public static bool HasMember(string dataDirectory) =>
         File.Exists(Path.Combine(dataDirectory, DataDirectory.IdentityName));
 
+    /// <summary>
+    /// Starts a member in five stages: survey, join, commit, replay, and the actors of the Paxos roles. Each stage needs
+    /// the result of the one before it. The caller gets the member after the first, because the others can wait for
+    /// peers or for a long journal. Meanwhile the member reports its status, and can be stopped.
+    /// </summary>
     internal static PaxosMember Start(
         MemberSettings settings,
         ILogger log,
@@ -187,13 +197,20 @@ public sealed class PaxosMember : IAsyncDisposable
         AkkaConfig.Check(settings, throttler);
         var directory = DataDirectory.Open(settings.DataDirectory);
         IJournalWriter? writer = null;
+        MemberStart start;
+        PaxosMember member;
         try
         {
+            // 1. Survey: lock and read the directory, load its snapshot, and make a plan: resume, restore a backup, or
+            // find a cluster. A directory that fits no plan is refused here, before any of its files has changed.
             writer = settings.Sql?.CreateWriter(settings.AkkaOverrides);
             var database = writer is null ? null : new DatabaseSurvey(settings, writer, log, cancellation);
-            var start = MemberStart.Begin(settings, directory, log, database);
+            start = MemberStart.Survey(settings, directory, log, database);
+
+            // The directory may override the peer URL, so only now can the ActorSystem start and open its port. The
+            // constructor also starts the supervisor, the status actor, the ticks, and the wait for Ready.
             var time = tick ?? TimeProvider.System;
-            return new PaxosMember(start, log, directory, writer, throttler, meters, time, backups, trace);
+            member = new PaxosMember(start, log, directory, writer, throttler, meters, time, backups, trace);
         }
         catch
         {
@@ -201,6 +218,71 @@ public sealed class PaxosMember : IAsyncDisposable
             directory.Dispose();
             throw;
         }
+
+        var (context, services, routes) = (member._context, member._services, member._context.Routes);
+        member.ContinueStart(async stopping =>
+        {
+            // These two actors need no state. The facade holds early requests and times them out, and the replay may
+            // need the inbox for a peer's copy of a damaged value.
+            var facade = await member.CreateActorAsync(AkkaNames.FacadeActor, services.CreateFacade());
+            routes.Register(Role.Facade, facade);
+            services.Store.Inbox.Attach(facade);
+            routes.StoreInbox = await member.CreateActorAsync(AkkaNames.StoreInbox, services.CreateStoreInbox());
+
+            // 2. Join: a directory that no cluster names yet asks the peers for a member ID, or bootstraps a cluster
+            // with them. A member that restarts skips the attempt.
+            var joined = await start.JoinAsync(async attempt =>
+            {
+                var joiner = await member.CreateActorAsync(MemberSupervisor.Joiner, services.CreateJoiner(attempt));
+                return await member.AskAsync<JoinStep>(joiner, new BeginJoin());
+            });
+
+            // 3. Commit: write the identity file. After a crash before this write, the next start makes the same plan.
+            // After a later crash, it completes this one.
+            var identity = member._writers.Identity;
+            var committed = await start.CommitAsync(
+                joined,
+                context,
+                identity,
+                member._system,
+                services.Guard,
+                stopping
+            );
+
+            // 4. Replay: rebuild the three roles from the journal, start the disk's workers, and apply the chosen
+            // values that follow the snapshot. The newest ones stay in memory, and the learner applies them below.
+            var startup = committed.Replay(services.Applier, services.Workers, stopping);
+            services.Load(startup);
+
+            // 5. Start the actors. Each gets its own role and no other. The monitor acts on their findings, for example
+            // that this member was removed.
+            var (roles, space) = (startup.Roles, directory.Space);
+            var monitor = await member.CreateActorAsync("monitor", services.CreateMonitor());
+            var acceptor = await CreateRoleAsync(
+                Role.Acceptor,
+                services.CreateAcceptor(roles.AcceptorDriver, space, monitor)
+            );
+            var proposer = await CreateRoleAsync(Role.Proposer, services.CreateProposer(roles.ProposerDriver));
+            var learner = await CreateRoleAsync(Role.Learner, services.CreateLearner(startup, monitor));
+
+            // A message to a role without a route is dropped. The learner reports the chosen values as soon as it
+            // begins, and the acceptor must not miss them, so the learner is last. The tick lets a sole voter elect
+            // itself at once.
+            acceptor.Tell(new StartAcceptor());
+            routes.Register(Role.Acceptor, acceptor);
+            routes.Register(Role.Proposer, proposer);
+            proposer.Tell(Tick.Instance);
+            learner.Tell(new StartLearner());
+            routes.Register(Role.Learner, learner);
+            member._writers.HasStarted.Publish(true);
+
+            // From now on, the member can let others join. It is Ready after its first linearizable read.
+            await member.CreateActorAsync(MemberSupervisor.JoinResponder, services.CreateJoinResponder());
+        });
+        return member;
+
+        Task<IActorRef> CreateRoleAsync(Role role, Props props) =>
+            member.CreateActorAsync(Routes.GetActorName(role), props);
     }
 
     /// <summary>
@@ -244,7 +326,7 @@ public sealed class PaxosMember : IAsyncDisposable
         await _housekeeping.ConfigureAwait(false);
 
         // A disk that hangs must not prevent the stop.
-        await Task.WhenAny(_history.Stopped, Task.Delay(StopTimeout)).ConfigureAwait(false);
+        await Task.WhenAny(_workers.HistoryStopped, Task.Delay(StopTimeout)).ConfigureAwait(false);
         _journalClosed = CloseAsync(_journalWriter);
         await Task.WhenAny(_journalClosed, Task.Delay(StopTimeout)).ConfigureAwait(false);
         await TerminateAsync().ConfigureAwait(false);
@@ -259,26 +341,32 @@ public sealed class PaxosMember : IAsyncDisposable
     /// <summary>Releases the lock of a journal in a database. That waits for a database that hangs.</summary>
     private static Task CloseAsync(IJournalWriter? writer) => writer?.DisposeAsync().AsTask() ?? Task.CompletedTask;
 
-    private void StartActors(ActorSystem system, MemberStart start)
+    /// <summary>Runs the stages of the start that may wait, and fails the member if one of them fails.</summary>
+    private void ContinueStart(Func<CancellationToken, Task> stages)
     {
-        _context.Routes.Connect(system);
-        var services = new MemberServices(_context, _writers, _state, _log)
-        {
-            Store = _store,
-            Directory = _directory,
-            Start = start,
-            Guard = _guard,
-            Fail = Fail,
-            Stopping = _stopping.Token,
-            History = _history,
-            Values = _values,
-            Repair = _repair,
-            JournalWriter = _journalWriter,
-        };
-        system.ActorOf(services.CreateSupervisor(), AkkaNames.RootActor);
-        system.ActorOf(Props.Create(() => new PeerLinkLog(_log, new LogThrottle(TimeProvider.System))), "peer-links");
-        system.ActorOf(Props.Create(() => new StatusActor(_context, _status, _writers.Peers)), AkkaNames.StatusActor);
+        var stopping = _stopping.Token;
+        _ = Task.Run(
+            async () =>
+            {
+                try
+                {
+                    await stages(stopping).ConfigureAwait(false);
+                }
+                catch (Exception e)
+                {
+                    Fail(MemberFailures.StartFailed(e).Reason);
+                }
+            },
+            CancellationToken.None
+        );
     }
+
+    /// <summary>Creates a child of the supervisor. The member's roles reach it only once it has a route.</summary>
+    private async Task<IActorRef> CreateActorAsync(string name, Props props) =>
+        (await AskAsync<ChildStarted>(_supervisor, new StartChild(name, props))).Child;
+
+    private Task<T> AskAsync<T>(IActorRef actor, object request) =>
+        actor.Ask<T>(request, Timeout.InfiniteTimeSpan, _services.Stopping);
 
     private ActorSystem CreateSystem()
     {
@@ -330,6 +418,7 @@ public sealed class PaxosMember : IAsyncDisposable
     private async Task TerminateAsync()
     {
         _isTerminating = true;
+        _ticks.Dispose();
         _ = _system.Terminate();
         await Task.WhenAny(WaitForActorsAsync(), Task.Delay(StopTimeout)).ConfigureAwait(false);
         if (!_system.WhenTerminated.IsCompleted)
@@ -419,7 +508,7 @@ public sealed class PaxosMember : IAsyncDisposable
             List<Task> tasks =
             [
                 housekeeper.RunAsync(_stopping.Token),
-                _scrubber.RunAsync(_stopping.Token),
+                _workers.ScrubAsync(_stopping.Token),
                 _lostFiles.RunAsync(_stopping.Token),
             ];
             if (_settings.Sql is not null)

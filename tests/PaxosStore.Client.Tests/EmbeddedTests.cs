@@ -198,6 +198,7 @@ public sealed class EmbeddedTests : IDisposable
     [InlineData("Members:a=http://node1:1", "ListenPeerUrl")]
     [InlineData("Settings:backup-keep=3", "set --backup-dir")]
     [InlineData("Settings:consul=true", "Settings:consul is unknown")]
+    [InlineData("Settings:akka.remote.dot-netty.tcp.port=1", "a transport of its own")]
     [InlineData("Settings:storage-connection=Host=db", "AddPaxosStoreSql")]
     [InlineData("Settings:qouta=1", "quota-backend-bytes")]
     [InlineData("Settings:ELECTION_TIMEOUT=soon", "soon")]

@@ -13,7 +13,7 @@ internal sealed class Host(MemberId id, LogBase first, Action<Host, RoleOutput> 
     public bool Up { get; private set; }
 
     /// <summary>Gets the roles of the latest run.</summary>
-    public Roles Roles { get; private set; } = null!;
+    public MemberRoles Roles { get; private set; } = null!;
 
     public ulong Run { get; private set; }
 
@@ -43,7 +43,7 @@ internal sealed class Host(MemberId id, LogBase first, Action<Host, RoleOutput> 
             Run = run,
             Seed = seed,
         };
-        Roles = new Roles(start, options);
+        Roles = new MemberRoles(start, options);
         Run = run;
         Applied.Clear();
     }
@@ -51,8 +51,8 @@ internal sealed class Host(MemberId id, LogBase first, Action<Host, RoleOutput> 
     public void Begin(Instant now)
     {
         Up = true;
-        Perform(Roles.Begin());
-        foreach (var output in Roles.BeginLearner(now))
+        Perform(Roles.AcceptorDriver.Begin());
+        foreach (var output in Roles.LearnerDriver.Begin(now))
         {
             Perform(output);
         }
@@ -98,7 +98,7 @@ internal sealed class Host(MemberId id, LogBase first, Action<Host, RoleOutput> 
         {
             var number = Journal.Count == 0 ? 1 : Journal[^1].Number + 1;
             Journal.Add(new JournalWrite(number, output.RecordsToWrite));
-            Perform(Roles.OnWritten());
+            Perform(Roles.AcceptorDriver.OnWritten());
         }
     }
 

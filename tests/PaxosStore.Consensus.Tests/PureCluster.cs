@@ -49,7 +49,7 @@ internal sealed class PureCluster
     /// <summary>Gets whether the leader calls the change to <see cref="Members"/> done.</summary>
     public bool IsChangeDone => Leading.Acceptor.DoneVersion == Members.Version;
 
-    public Roles Leading => this[Leader!.Value].Roles;
+    public MemberRoles Leading => this[Leader!.Value].Roles;
 
     public Host this[int id] => _hosts[id];
 

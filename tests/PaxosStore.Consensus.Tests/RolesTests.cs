@@ -8,7 +8,7 @@ public class RolesTests
     private static readonly Ballot Ballot = new(5, Leader);
     private static readonly LogBase Beginning = LogBase.Initial(new Configuration([Self, Leader, new MemberId(3)]));
 
-    private readonly Roles _roles = Start();
+    private readonly MemberRoles _roles = Start();
 
     [Fact]
     public void A_vote_is_sent_after_its_write_and_concurrent_votes_share_the_next_write()
@@ -21,10 +21,10 @@ public class RolesTests
             Assert.Empty(Accept(slot).RecordsToWrite);
         }
 
-        var done = _roles.OnWritten();
+        var done = _roles.AcceptorDriver.OnWritten();
         Assert.Equal([1L], Votes(done));
         Assert.Equal(3, done.RecordsToWrite.OfType<AcceptRecord>().Count());
-        Assert.Equal([2L, 3L, 4L], Votes(_roles.OnWritten()));
+        Assert.Equal([2L, 3L, 4L], Votes(_roles.AcceptorDriver.OnWritten()));
     }
 
     [Theory]
@@ -50,7 +50,7 @@ public class RolesTests
 
         if (isWriting)
         {
-            Assert.Empty(_roles.OnWritten().RecordsToWrite);
+            Assert.Empty(_roles.AcceptorDriver.OnWritten().RecordsToWrite);
         }
 
         var promise = _roles.Step(Role.Acceptor, Leader, new Prepare(new Ballot(6, Leader), Slot.Zero), now);
@@ -62,7 +62,7 @@ public class RolesTests
     public void A_backlog_of_votes_blocks_new_votes_but_not_catch_up()
     {
         var large = new byte[1 << 20];
-        for (var slot = 3; !_roles.IsDiskBehind; slot++)
+        for (var slot = 3; !_roles.AcceptorDriver.IsDiskBehind; slot++)
         {
             Accept(slot, large);
         }
@@ -90,9 +90,9 @@ public class RolesTests
         }
 
         Assert.Empty(Step(Role.Learner, Fetched(next, large)).ValuesToApply);
-        while (_roles.IsDiskBehind)
+        while (_roles.AcceptorDriver.IsDiskBehind)
         {
-            _roles.OnWritten();
+            _roles.AcceptorDriver.OnWritten();
         }
 
         Assert.Single(Step(Role.Learner, Fetched(next, large)).ValuesToApply);
@@ -112,8 +112,8 @@ public class RolesTests
             Accept(1);
         }
 
-        Assert.True(_roles.IsDiskBehind);
-        Assert.InRange(_roles.OnWritten().MessagesToSend.Count, 1, max);
+        Assert.True(_roles.AcceptorDriver.IsDiskBehind);
+        Assert.InRange(_roles.AcceptorDriver.OnWritten().MessagesToSend.Count, 1, max);
     }
 
     [Fact]
@@ -143,7 +143,7 @@ public class RolesTests
             Accept(slot, large);
         }
 
-        Assert.True(_roles.IsDiskBehind);
+        Assert.True(_roles.AcceptorDriver.IsDiskBehind);
         Assert.Contains(Step(Role.Acceptor, new JournalReport(7, 3, 3)).MessagesToSend, o =>
             o.Message == new JournalReceipt(Leader, 7, 3)
         );
@@ -160,13 +160,13 @@ public class RolesTests
     [Fact]
     public void A_member_stops_when_it_detects_journal_loss()
     {
-        var fresh = new Roles(new RolesStart(Self, Beginning), new PaxosOptions());
-        fresh.Begin();
+        var fresh = new MemberRoles(new RolesStart(Self, Beginning), new PaxosOptions());
+        fresh.AcceptorDriver.Begin();
         Assert.Equal(
             StopReason.Outdated,
             fresh.Step(Role.Acceptor, Leader, new JournalReceipt(Self, Run: 11, Position: 3), At(1)).Stop
         );
-        Assert.Empty(fresh.OnWritten().MessagesToSend);
+        Assert.Empty(fresh.AcceptorDriver.OnWritten().MessagesToSend);
         Assert.Empty(
             fresh.Step(Role.Learner, Leader, new Entries(new Slot(1), [Value([1])], new Slot(1)), At(1)).ValuesToApply
         );
@@ -208,7 +208,7 @@ public class RolesTests
                 new ChosenRecord(new Slot(Configuration.DefaultAlpha + 1)),
             ]
         );
-        var initialMember = new Roles(
+        var initialMember = new MemberRoles(
             new RolesStart(Self, alone) { Journal = JournalSummary.From([journal]) },
             new PaxosOptions()
         );
@@ -234,15 +234,15 @@ public class RolesTests
         {
             JoinedAt = joined.Version,
         };
-        var first = new Roles(start, new PaxosOptions());
-        var journal = new List<JournalWrite> { new(1, first.Begin().RecordsToWrite) };
+        var first = new MemberRoles(start, new PaxosOptions());
+        var journal = new List<JournalWrite> { new(1, first.AcceptorDriver.Begin().RecordsToWrite) };
         var snapshot = new LogBase(new Slot(9), default, [new EffectiveConfiguration(new Slot(1), before)]);
-        first.OnWritten();
+        first.AcceptorDriver.OnWritten();
         journal.Add(
             new JournalWrite(2, first.Step(Role.Acceptor, four, new Installed(snapshot), At(0)).RecordsToWrite)
         );
 
-        var second = new Roles(
+        var second = new MemberRoles(
             start with
             {
                 Journal = JournalSummary.From(journal),
@@ -257,10 +257,10 @@ public class RolesTests
         }
     }
 
-    private static Roles Start(params JournalRecord[] records)
+    private static MemberRoles Start(params JournalRecord[] records)
     {
         var journal = new JournalWrite(1, [.. records]);
-        var roles = new Roles(
+        var roles = new MemberRoles(
             new RolesStart(Self, Beginning) { Journal = JournalSummary.From([journal]) },
             new PaxosOptions()
         );

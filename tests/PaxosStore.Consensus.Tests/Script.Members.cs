@@ -59,7 +59,7 @@ internal sealed partial class Script
             return;
         }
 
-        host.Perform(host.Roles.OnPieceStored(_now));
+        host.Perform(host.Roles.LearnerDriver.OnPieceStored(_now));
         if (piece.Index + 1 < piece.Count)
         {
             return;
@@ -67,7 +67,7 @@ internal sealed partial class Script
 
         host.Snapshot = piece.Base;
         _out.AppendLine($"    n{host.Id} has a snapshot of {piece.Base.Through} and installs it");
-        host.Perform(host.Roles.Install(piece.Base, _now));
+        host.Perform(host.Roles.LearnerDriver.Install(piece.Base, _now));
     }
 
     private static string Text(Value value) =>

@@ -8,15 +8,21 @@ namespace PaxosStore.Node.Tests;
 /// <summary>The compiler does not check the names in <c>akka.conf</c>.</summary>
 public sealed class AkkaConfigTests
 {
+    public static TheoryData<string> InlineActors =>
+        [
+            AkkaNames.FacadeActor,
+            AkkaNames.StoreInbox,
+            Routes.GetActorName(Role.Proposer),
+            Routes.GetActorName(Role.Acceptor),
+        ];
+
     [Theory]
-    [InlineData(Role.Facade)]
-    [InlineData(Role.Proposer)]
-    [InlineData(Role.Acceptor)]
-    public void The_resource_deploys_a_role_under_its_name(Role role)
+    [MemberData(nameof(InlineActors))]
+    public void The_resource_deploys_an_actor_under_its_name(string name)
     {
         var deployments = AkkaConfig.For(TestMember.Settings(), throttler: false).GetConfig("akka.actor.deployment");
 
-        var path = $"/{AkkaNames.RootActor}/{Routes.GetActorName(role)}";
+        var path = $"/{AkkaNames.RootActor}/{name}";
         Assert.Equal("akka.inline", deployments.GetString($"\"{path}\".dispatcher"));
     }
 

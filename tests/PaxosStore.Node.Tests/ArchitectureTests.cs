@@ -27,6 +27,7 @@ public class ArchitectureTests
         $"{Root}.Disk.Journal",
         $"{Root}.Disk.History",
         $"{Root}.Disk.Snapshots",
+        $"{Root}.Disk",
         $"{Root}.Rules.Requests",
         $"{Root}.Rules",
         $"{Root}.Network.Transport",
@@ -114,7 +115,8 @@ public class ArchitectureTests
             .HaveDependencyOnAny(used)
             .GetTypes()
             .Where(type => Regex.IsMatch(type.FullName, pattern))
-            .Select(type => type.Name);
+            .Select(type => type.FullName.Split('/', '+')[0].Split('.')[^1])
+            .Distinct();
 
     private static IEnumerable<string> TypesOf(string layer) =>
         Library.GetTypes().Where(type => type.Namespace == layer && !type.IsNested).Select(type => type.FullName!);

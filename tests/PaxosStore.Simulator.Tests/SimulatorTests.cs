@@ -16,6 +16,7 @@ public class SimulatorTests
             totals.Chosen > 5_000 && totals.Crashes > 250 && totals.Partitions > 250 && totals.Reads > 5_000,
             $"too tame a run:\n{totals}"
         );
+        Assert.True(totals.StaleFacts > totals.Seeds, $"the roles hardly saw a late fact:\n{totals}");
 
         // A run whose faults exceed what a cluster tolerates skips the liveness check.
         Assert.InRange(totals.QuorumsLost, 0, totals.Seeds / 100);

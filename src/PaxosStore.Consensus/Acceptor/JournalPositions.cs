@@ -10,7 +10,7 @@ namespace PaxosStore.Consensus;
 /// A member reports only durable writes, so no report of an earlier process is ahead of an intact journal, however late
 /// it arrives. The member makes the comparison itself, because only it knows which process is the current one. An old
 /// copy has an old member list too, so it also reports to every other sender; see
-/// <see cref="Roles.IsJournalConfirmedBy"/>.
+/// <see cref="RoleDriver.IsJournalConfirmedBy"/>.
 /// </para>
 /// </summary>
 /// <param name="self">This member.</param>
@@ -25,9 +25,8 @@ internal sealed class JournalPositions(MemberId self, ulong run)
     private readonly SortedDictionary<MemberId, PeerPositionRecord> _peers = [];
     private readonly SortedSet<MemberId> _unrecorded = [];
 
-    // The highest position of this process that each peer has confirmed. The field is volatile and immutable because
-    // the proposer's and the learner's threads read it too, through IsConfirmedBy.
-    private volatile ImmutableDictionary<MemberId, long> _receipts = ImmutableDictionary<MemberId, long>.Empty;
+    // The highest position of this process that each peer has confirmed.
+    private readonly Dictionary<MemberId, long> _receipts = [];
 
     private long _start;
     private long _lastWrite;
@@ -35,11 +34,11 @@ internal sealed class JournalPositions(MemberId self, ulong run)
     private TimeSpan _nextReportAt = TimeSpan.MinValue;
     private TimeSpan _nextReminderAt = TimeSpan.MinValue;
 
-    /// <summary>Gets the report of the position at which this process started. Thread-safe.</summary>
+    /// <summary>Gets the report of the position at which this process started.</summary>
     public JournalReport FirstReport => new(run, _start, _start);
 
-    /// <summary>Returns whether a peer has confirmed the position of this process. Thread-safe.</summary>
-    public bool IsConfirmedBy(MemberId peer) => _receipts.ContainsKey(peer);
+    /// <summary>Gets the peers that have confirmed the position of this process. The set only grows.</summary>
+    public ImmutableHashSet<MemberId> ConfirmedBy { get; private set; } = [];
 
     public void Recover(PeerPositionRecord record) => _peers[record.Member] = record;
 
@@ -131,12 +130,13 @@ internal sealed class JournalPositions(MemberId self, ulong run)
             // The peer remembers another process of this member. If that process wrote beyond this one's start, the
             // journal has lost those writes. The exception is a peer that has already confirmed this process: it has
             // since heard from a copy of the directory that runs elsewhere, which must not stop the original.
-            return m.Position > _start && !IsConfirmedBy(from);
+            return m.Position > _start && !ConfirmedBy.Contains(from);
         }
 
         // The receipt is for this process, but can still be ahead of the journal: a virtual machine that is reverted to
         // a snapshot with its memory loses writes and keeps its run number.
-        _receipts = _receipts.SetItem(from, m.Position);
+        _receipts[from] = m.Position;
+        ConfirmedBy = ConfirmedBy.Add(from);
         return m.Position > _lastWrite;
     }
 

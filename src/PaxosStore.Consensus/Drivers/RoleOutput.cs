@@ -3,14 +3,14 @@ using System.Collections.Immutable;
 namespace PaxosStore.Consensus;
 
 /// <summary>
-/// The actions that the host must perform after a step of one of the <see cref="Roles"/>. A crash between any two
+/// The actions that the host must perform after a step of a <see cref="RoleDriver"/>. A crash between any two
 /// actions is safe. The role reuses the instance in its next step.
 /// </summary>
 public sealed class RoleOutput
 {
     /// <summary>
-    /// The records to write to the journal. Call <see cref="Roles.OnWritten"/> once they are durable. Empty while a
-    /// write is in progress.
+    /// The records to write to the journal. Call <see cref="AcceptorDriver.OnWritten"/> once they are durable. Empty
+    /// while a write is in progress.
     /// </summary>
     public ImmutableArray<JournalRecord> RecordsToWrite { get; internal set; } = [];
 
@@ -31,11 +31,11 @@ public sealed class RoleOutput
     /// <summary>A peer's request for a snapshot piece.</summary>
     public (MemberId To, SnapshotRequest Request)? PieceToServe { get; internal set; }
 
-    /// <summary>A received snapshot piece. Store it, then call <see cref="Roles.OnPieceStored"/>.</summary>
+    /// <summary>A received snapshot piece. Store it, then call <see cref="LearnerDriver.OnPieceStored"/>.</summary>
     public SnapshotPiece? PieceToStore { get; internal set; }
 
     /// <summary>
-    /// The reason, if any, why the member must stop and never restart with this ID. The roles ignore further input.
+    /// The reason, if any, why the member must stop and never restart with this ID. The role ignores further input.
     /// </summary>
     public StopReason Stop { get; internal set; }
 

@@ -7,7 +7,7 @@ public delegate IEnumerable<JournalWrite> JournalSource(long first, long last);
 
 /// <summary>
 /// Summarizes a journal for a start. It takes the writes as a stream, and keeps only the newest values in memory.
-/// <see cref="ReadValues"/> reads the others again. <see cref="Roles"/> takes the summary over.
+/// <see cref="ReadValues"/> reads the others again. <see cref="RecoveredRoles"/> takes the summary over.
 /// </summary>
 /// <param name="memoryBytes">The size of the values from which it evicts chosen ones.</param>
 public sealed class JournalSummary(int memoryBytes)

@@ -37,6 +37,7 @@ internal sealed class AcceptorActor(
     AcceptorRules rules,
     AcceptorJournal journal,
     Routes routes,
+    IActorRef monitor,
     MemberClock clock,
     FactWriter<AcceptorFacts> facts,
     ILogger log
@@ -119,12 +120,12 @@ internal sealed class AcceptorActor(
 
         if (effects.HasStarted)
         {
-            _supervisor.Tell(new AcceptorStarted());
+            monitor.Tell(new AcceptorStarted());
         }
 
         if (effects.IsOutdated)
         {
-            _supervisor.Tell(new JournalOutdated());
+            monitor.Tell(new JournalOutdated());
         }
     }
 

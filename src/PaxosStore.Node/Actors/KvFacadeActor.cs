@@ -34,8 +34,7 @@ internal sealed class KvFacadeActor(
     Routes routes,
     MemberClock clock,
     FactWriter<ImmutableDictionary<MemberId, TimeSpan>> rejectedHandOvers,
-    FactWriter<ServiceFacts> service,
-    Action<PeerMessage> postToDiskWorkers
+    FactWriter<ServiceFacts> service
 ) : UntypedActor
 {
     protected override void OnReceive(object message)
@@ -47,10 +46,6 @@ internal sealed class KvFacadeActor(
                 inbox.ResetSignal();
                 break;
             case PeerMessage m when !routes.Admits(m):
-                break;
-            case PeerMessage { Message: HistoryRequest or HistoryPiece or ValueRequest or ValueReply } m:
-                // The threads that copy history and repair values are no actors, so peers reach them through this one.
-                postToDiskWorkers(m);
                 break;
             case PeerMessage m:
                 rules.Step(m.Message, now);

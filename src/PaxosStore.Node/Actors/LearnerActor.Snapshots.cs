@@ -18,13 +18,13 @@ namespace PaxosStore.Node.Actors;
 internal sealed record LearnerDisk(
     MemberId Self,
     Func<ISnapshotHost, SnapshotKeeper> OpenSnapshots,
-    HistoryWorker? History,
-    ValueWorker? Values,
+    HistoryWorker History,
+    ValueWorker Values,
     CancellationToken Stopping
 )
 {
     /// <inheritdoc cref="ValueWorker.IsBehind"/>
-    public bool IsBehind => Values?.IsBehind == true;
+    public bool IsBehind => Values.IsBehind;
 }
 
 /// <summary>
@@ -38,7 +38,7 @@ internal sealed partial class LearnerActor : ISnapshotHost
 
     TimeSpan ISnapshotHost.Now => clock.Elapsed;
 
-    bool ISnapshotHost.HasQueuedHistory => disk.History?.HasQueuedRuns == true;
+    bool ISnapshotHost.HasQueuedHistory => disk.History.HasQueuedRuns;
 
     void ISnapshotHost.RunInBackground(Action work, Action<Exception?> then)
     {
@@ -60,26 +60,26 @@ internal sealed partial class LearnerActor : ISnapshotHost
 
     void ISnapshotHost.RenewJournal() => routes.Forward(new RenewJournal(), Role.Acceptor);
 
-    void ISnapshotHost.FlushHistory() => disk.History?.FlushAsync().Wait(disk.Stopping);
+    void ISnapshotHost.FlushHistory() => disk.History.FlushAsync().Wait(disk.Stopping);
 
-    IEnumerable<LargeValue> ISnapshotHost.GetQueuedHistory() => disk.History?.GetQueuedValues() ?? [];
+    IEnumerable<LargeValue> ISnapshotHost.GetQueuedHistory() => disk.History.GetQueuedValues();
 
     void ISnapshotHost.OnPieceStored(long stateBytes)
     {
         applier.OnLoading(stateBytes);
-        Perform(roles.OnPieceStored(clock.Elapsed));
+        Perform(driver.OnPieceStored(clock.Elapsed));
     }
 
     void ISnapshotHost.Install(CompletedSnapshot snapshot)
     {
         var covers = snapshot.Manifest.Base;
-        if (covers.Through > roles.Learner.SnapshotAbove)
+        if (covers.Through > driver.Learner.SnapshotAbove)
         {
             routes.Forward(applier.Install(snapshot), Role.Facade);
             checksums.Record(covers.Through, covers.Hash, applier.View.Checksum);
         }
 
-        Perform(roles.Install(covers, clock.Elapsed));
+        Perform(driver.Install(covers, clock.Elapsed));
     }
 
     protected override void PostStop()

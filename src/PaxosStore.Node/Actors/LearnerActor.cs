@@ -7,8 +7,11 @@ using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Actors;
 
+/// <summary>Makes the learner replay the end of the journal. It drops all earlier messages.</summary>
+internal sealed record StartLearner : INoSerializationVerificationNeeded;
+
 /// <summary>
-/// The learner of Multi-Paxos. <see cref="Roles.Learner"/> finds the chosen values, the <see cref="LogApplier"/>
+/// The learner of Multi-Paxos. The <see cref="Learner"/> finds the chosen values, the <see cref="LogApplier"/>
 /// applies them, and the <see cref="ChecksumRules"/> compare the result with that of the peers.
 /// </summary>
 /// <remarks>
@@ -24,40 +27,34 @@ namespace PaxosStore.Node.Actors;
 /// votes themselves, which saves step 2. <c>LearnerActor.Snapshots.cs</c> connects this actor to the snapshots.
 /// </remarks>
 internal sealed partial class LearnerActor(
-    Roles roles,
+    LearnerDriver driver,
     LogApplier applier,
     ChecksumRules checksums,
     LearnerDisk disk,
     Routes routes,
+    IActorRef monitor,
     MemberClock clock,
     FactWriter<LearnerFacts> facts
 ) : UntypedActor
 {
     private readonly IActorRef _supervisor = Context.Parent;
-
-    /// <summary>Replays the end of the journal.</summary>
-    protected override void PreStart()
-    {
-        _snapshots = disk.OpenSnapshots(this);
-        applier.FollowMembership(roles.Learner);
-        checksums.Record(roles.Learner.LastDeliveredSlot, roles.Learner.Base.Hash, applier.View.Checksum);
-        foreach (var output in roles.BeginLearner(clock.Now))
-        {
-            Perform(output);
-        }
-
-        checksums.Tick(clock.Elapsed);
-        Perform(checksums.Compare());
-    }
+    private bool _hasBegun;
 
     protected override void OnReceive(object message)
     {
-        if (checksums.IsCorrupt)
+        if (message is StartLearner)
+        {
+            Begin();
+            return;
+        }
+
+        // Peers reach this actor by its path as soon as it exists. They repeat what it drops.
+        if (!_hasBegun || checksums.IsCorrupt)
         {
             return;
         }
 
-        roles.IsApplyBehind = disk.IsBehind;
+        driver.IsApplyBehind = disk.IsBehind;
         switch (message)
         {
             case PeerMessage m when !routes.Admits(m):
@@ -66,10 +63,10 @@ internal sealed partial class LearnerActor(
                 checksums.OnReport(m.From, report);
                 break;
             case PeerMessage m:
-                Perform(roles.Step(Role.Learner, m.From, m.Message, clock.Now));
+                Perform(driver.Step(m.From, m.Message, clock.Now));
                 break;
             case Tick:
-                Perform(roles.Tick(Role.Learner, clock.Now));
+                Perform(driver.Tick(clock.Now));
                 checksums.Tick(clock.Elapsed);
                 applier.Tick();
                 break;
@@ -79,16 +76,36 @@ internal sealed partial class LearnerActor(
         Perform(checksums.Compare());
     }
 
+    private void Begin()
+    {
+        _hasBegun = true;
+        _snapshots = disk.OpenSnapshots(this);
+        applier.FollowMembership(driver.Learner);
+        checksums.Record(driver.Learner.LastDeliveredSlot, driver.Learner.Base.Hash, applier.View.Checksum);
+        foreach (var output in driver.Begin(clock.Now))
+        {
+            Perform(output);
+        }
+
+        checksums.Tick(clock.Elapsed);
+        Perform(checksums.Compare());
+    }
+
     private void Perform(RoleOutput output)
     {
+        if (driver.IsRemoved != facts.Value.IsRemoved)
+        {
+            facts.Publish(facts.Value with { IsRemoved = driver.IsRemoved });
+        }
+
         TransferSnapshots(output);
-        applier.FollowMembership(roles.Learner);
+        applier.FollowMembership(driver.Learner);
         for (var i = 0; i < output.ValuesToApply.Count; i++)
         {
             Apply(output.ValuesToApply[i]);
         }
 
-        applier.RecordChosen(roles.Learner.HighestChosenSlot);
+        applier.RecordChosen(driver.Learner.HighestChosenSlot);
         routes.Send(output.MessagesToSend, Role.Learner);
         if (output.ValuesToApply.Count > 0)
         {
@@ -97,7 +114,7 @@ internal sealed partial class LearnerActor(
 
         if (output.Stop == StopReason.Removed)
         {
-            _supervisor.Tell(new MemberReleased());
+            monitor.Tell(new MemberReleased());
         }
     }
 
@@ -124,7 +141,7 @@ internal sealed partial class LearnerActor(
         routes.Send(effects.Messages, Role.Learner);
         foreach (var peer in effects.CorruptPeers)
         {
-            _supervisor.Tell(new PeerDiffers(peer));
+            monitor.Tell(new PeerDiffers(peer));
         }
 
         if (effects.ServingChange is { } change)
@@ -135,7 +152,7 @@ internal sealed partial class LearnerActor(
         if (effects.CorruptSlot is { } slot)
         {
             facts.Publish(facts.Value with { IsCorrupt = true });
-            _supervisor.Tell(new MemberDiffers(slot));
+            monitor.Tell(new MemberDiffers(slot));
         }
     }
 }

@@ -1,4 +1,6 @@
+using System.Reflection;
 using Akka.Actor;
+using PaxosStore.Consensus;
 using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Actors;
@@ -62,4 +64,31 @@ internal static class MemberFailures
             $"the journal can't be read ({cause.GetBaseException().Message}): check the disk or the database, then "
                 + "start the member again"
         );
+
+    public static MemberFailure ActorFailed(Exception failure) => new(Describe(failure));
+
+    public static MemberFailure StartFailed(Exception error) =>
+        new(
+            error switch
+            {
+                MemberStartupException or ApplyFailedException or InvariantViolationException => Describe(error),
+                IOException or UnauthorizedAccessException =>
+                    $"the member can't start ({error.Message}): check the disk, then start the member again",
+                _ => $"the member can't start: {error}",
+            }
+        );
+
+    private static string Describe(Exception failure) =>
+        failure switch
+        {
+            InvariantViolationException => $"a protocol invariant was violated: {failure.Message}",
+            ApplyFailedException { InnerException: MemberStartupException cause } => cause.Message,
+            MemberStartupException or ApplyFailedException => failure.Message,
+
+            // Akka wraps the failure of an actor's constructor.
+            ActorInitializationException
+            or TypeLoadException
+            or TargetInvocationException when failure.InnerException is { } cause => Describe(cause),
+            _ => $"unexpected error: {failure}",
+        };
 }

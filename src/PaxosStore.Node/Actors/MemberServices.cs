@@ -2,17 +2,15 @@ using Akka.Actor;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
-using PaxosStore.Node.Disk.History;
+using PaxosStore.Node.Disk;
 using PaxosStore.Node.Disk.Journal;
 using PaxosStore.Node.Disk.Snapshots;
 using PaxosStore.Node.Disk.Storage;
-using PaxosStore.Node.Disk.Values;
 using PaxosStore.Node.Facade;
 using PaxosStore.Node.Facts;
 using PaxosStore.Node.Lifecycle.Fencing;
 using PaxosStore.Node.Lifecycle.Joining;
 using PaxosStore.Node.Lifecycle.Startup;
-using PaxosStore.Node.Network.Wire;
 using PaxosStore.Node.Rules;
 using PaxosStore.Node.Rules.Requests;
 using PaxosStore.Node.Runtime;
@@ -26,7 +24,9 @@ internal sealed class MemberServices(MemberContext context, FactWriters writers,
 
     public required DataDirectory Directory { get; init; }
 
-    public required MemberStart Start { get; init; }
+    public required SnapshotFiles Snapshots { get; init; }
+
+    public required DiskWorkers Workers { get; init; }
 
     public required SplitBrainGuard Guard { get; init; }
 
@@ -34,15 +34,6 @@ internal sealed class MemberServices(MemberContext context, FactWriters writers,
     public required Action<string> Fail { get; init; }
 
     public CancellationToken Stopping { get; init; }
-
-    /// <summary>Keeps the compacted history.</summary>
-    public HistoryThread? History { get; init; }
-
-    /// <summary>Writes the large values.</summary>
-    public ValueWorker? Values { get; init; }
-
-    /// <summary>Repairs the damaged values.</summary>
-    public RepairWorker? Repair { get; init; }
 
     /// <summary>Writes a journal in a database; null for one of files.</summary>
     public IJournalWriter? JournalWriter { get; init; }
@@ -57,21 +48,50 @@ internal sealed class MemberServices(MemberContext context, FactWriters writers,
 
     private MemberSettings Settings => context.Settings;
 
-    /// <summary>Makes the start durable, and builds the roles from the disk.</summary>
-    public async Task<StartupState> LoadAsync(ActorSystem system, JoinStep? joined)
+    /// <summary>Hands the replayed state to the member's parts, so that they are ready for the roles.</summary>
+    public void Load(StartupState startup)
     {
-        var startup = await Start
-            .RunAsync(context, writers.Identity, Applier, system, joined, Guard, History, Values, Repair, Stopping)
-            .ConfigureAwait(false);
-        var monitor = new DatabaseMonitor(Directory, writers.Database, log, Fail);
-        JournalWriter?.Begin(context.Identity.PersistenceId, startup.LastWrite, monitor);
-        return startup;
+        var database = new DatabaseMonitor(Directory, writers.Database, log, Fail);
+        JournalWriter?.Begin(context.Identity.PersistenceId, startup.LastWrite, database);
+
+        var acceptor = startup.Roles.AcceptorDriver.Acceptor;
+        var members = acceptor.Configurations[^1].Configuration;
+        log.Recovered(
+            acceptor.Chosen.Number,
+            acceptor.Last.Number,
+            acceptor.Promised.ToString(),
+            (long)context.Elapsed.TotalMilliseconds
+        );
+        log.Identity(
+            context.Self.ToString(),
+            context.ClusterId.ToString("x"),
+            members.Members.Length,
+            Settings.DataDirectory
+        );
+        Applier.RecordChosen(acceptor.Chosen);
+        if (startup.State is not null)
+        {
+            // If no entry follows the snapshot, this is the facade's only notification that it can serve reads.
+            context.Routes.Forward(Applier.Load(startup.State), Role.Facade);
+        }
+
+        Guard.Start(members);
     }
 
-    public Props CreateSupervisor() => Props.Create(() => new MemberSupervisor(context, this, writers.Life, log));
+    public Props CreateSupervisor() => Props.Create(() => new MemberSupervisor(Fail));
+
+    public Props CreateMonitor()
+    {
+        var checkLearner = Applier.LogIfSlow;
+        return Props.Create(() => new MemberMonitor(context, Store, Directory, writers.Life, checkLearner));
+    }
 
     public Props CreateJoiner(JoinAttempt attempt) =>
         Props.Create(() => new JoinActor(context, attempt, writers.JoinProgress, log));
+
+    public Props CreateJoinResponder() => Props.Create(() => new JoinResponder(context, log));
+
+    public Props CreateStoreInbox() => Props.Create(() => new StoreInboxActor(Workers, context.Routes));
 
     public Props CreateFacade()
     {
@@ -82,7 +102,6 @@ internal sealed class MemberServices(MemberContext context, FactWriters writers,
             new ChangeTracker(timeout, Settings.ElectionTimeout / 4, (long)(MemberIdentity.CreateRandomId() >> 2))
         );
         var outages = new OutageRules(context.Facts, timeout, log);
-        var post = PostToDiskWorkers;
         return Props.Create(() =>
             new KvFacadeActor(
                 rules,
@@ -91,67 +110,49 @@ internal sealed class MemberServices(MemberContext context, FactWriters writers,
                 context.Routes,
                 context.Clock,
                 writers.RejectedHandOvers,
-                writers.Service,
-                post
+                writers.Service
             )
         );
     }
 
-    public Props CreateProposer(Roles roles)
+    public Props CreateProposer(ProposerDriver driver)
     {
-        var rules = new ProposerRules(roles, context.Facts, log);
+        var rules = new ProposerRules(driver, context.Facts, log);
         return Props.Create(() =>
             new ProposerActor(rules, context.Routes, context.Clock, writers.Leadership, context.Metrics.LeaderChanges)
         );
     }
 
-    public Props CreateAcceptor(Roles roles, DiskSpace disk)
+    public Props CreateAcceptor(AcceptorDriver driver, DiskSpace disk, IActorRef monitor)
     {
-        var rules = new AcceptorRules(roles, context.Facts, disk.RecordJournal, log)
+        var rules = new AcceptorRules(driver, context.Facts, disk.RecordJournal, log)
         {
             Owner = context.Identity.ToRecord(Settings.Name),
         };
         var journal = new AcceptorJournal(context.Identity.PersistenceId, context.Metrics.RecordJournalWrite);
         return Props.Create(() =>
-            new AcceptorActor(rules, journal, context.Routes, context.Clock, writers.Acceptor, log)
+            new AcceptorActor(rules, journal, context.Routes, monitor, context.Clock, writers.Acceptor, log)
         );
     }
 
-    public Props CreateLearner(StartupState startup)
+    public Props CreateLearner(StartupState startup, IActorRef monitor)
     {
-        // Akka keeps the Props, and all that they capture, for the actor's lifetime. Leave out the loaded state, or its
-        // memory could never be freed after newer data has replaced it.
-        var (roles, _, snapshot) = startup;
-        var headStart = StoragePolicy.GetHeadStart(roles.Learner.ActiveConfigurations[^1].Configuration, context.Self);
+        // Akka keeps the Props, and all that they capture, for the actor's lifetime. Leave out the other roles. Also
+        // leave out the loaded state, or its memory could never be freed after newer data has replaced it.
+        var (driver, snapshot) = (startup.Roles.LearnerDriver, startup.Snapshot);
+        var headStart = StoragePolicy.GetHeadStart(driver.Learner.ActiveConfigurations[^1].Configuration, context.Self);
         var policy = new StoragePolicy(Settings.SnapshotCount, startup.JournalBase.Number, headStart)
         {
             OldestSlot = startup.OldestSlot?.Number,
         };
         policy.OnApplied(startup.ReplayedBytes);
-        var checksums = new ChecksumRules(roles, state, context.Facts, Settings.HeartbeatInterval, log);
-        var disk = new LearnerDisk(context.Self, OpenSnapshots, History?.Worker, Values, Stopping);
+        var checksums = new ChecksumRules(driver, state, context.Facts, Settings.HeartbeatInterval, log);
+        var disk = new LearnerDisk(context.Self, OpenSnapshots, Workers.History, Workers.Values, Stopping);
         return Props.Create(() =>
-            new LearnerActor(roles, Applier, checksums, disk, context.Routes, context.Clock, writers.Learner)
+            new LearnerActor(driver, Applier, checksums, disk, context.Routes, monitor, context.Clock, writers.Learner)
         );
 
         SnapshotKeeper OpenSnapshots(ISnapshotHost host) =>
-            new(host, policy, roles, state, Start.Files, snapshot, Directory.Space, log, Stopping);
-    }
-
-    private void PostToDiskWorkers(PeerMessage message)
-    {
-        if (!context.IsMember(message.From))
-        {
-            return;
-        }
-
-        if (message.Message is HistoryRequest or HistoryPiece)
-        {
-            History?.Worker.Post(message.From, message.Message);
-        }
-        else
-        {
-            Repair?.Post(message.From, message.Message);
-        }
+            new(host, policy, driver.Learner, state, Snapshots, snapshot, Directory.Space, log, Stopping);
     }
 }

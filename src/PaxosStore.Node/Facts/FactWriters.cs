@@ -40,7 +40,7 @@ internal sealed class FactWriters(MemberIdentity identity, Configuration members
     /// <summary>For <c>RepairWorker</c>.</summary>
     public FactWriter<int> PendingRepairs { get; } = new(0, changes);
 
-    /// <summary>For <c>MemberSupervisor</c>.</summary>
+    /// <summary>For <c>MemberMonitor</c>.</summary>
     public FactWriter<LifeFacts> Life { get; } = new(new(), changes);
 
     /// <summary>For <c>MemberStart</c>.</summary>
@@ -66,6 +66,9 @@ internal sealed class FactWriters(MemberIdentity identity, Configuration members
 
     /// <summary>For <c>AuthOffRequest</c>.</summary>
     public FactWriter<bool> RequestsAuthOff { get; } = new(false, changes);
+
+    /// <summary>For <c>PaxosMember</c>.</summary>
+    public FactWriter<bool> HasStarted { get; } = new(false, changes);
 
     /// <summary>For <c>PaxosMember</c>.</summary>
     public FactWriter<bool> IsStopping { get; } = new(false, changes);

@@ -12,12 +12,9 @@ namespace PaxosStore.Node.Facts;
 /// <param name="Generation">The cluster, or null until the identity file names it.</param>
 internal sealed record IdentityFacts(MemberIdentity Identity, Generation? Generation = null);
 
-/// <summary>What the supervisor knows about the start and the end of the member.</summary>
+/// <summary>What the monitor knows about the end of the member.</summary>
 internal sealed record LifeFacts
 {
-    /// <summary>Whether the identity is final. Until then the process must not use its member ID.</summary>
-    public bool HasStarted { get; init; }
-
     /// <summary>Whether a quorum has released the member after its removal.</summary>
     public bool IsReleased { get; init; }
 
@@ -53,6 +50,9 @@ internal sealed record AcceptorFacts
 
     /// <inheritdoc cref="StorageStatus.Level"/>
     public DiskLevel DiskLevel { get; init; }
+
+    /// <inheritdoc cref="JournalStatus"/>
+    public JournalStatus Journal { get; init; } = JournalStatus.Initial;
 }
 
 /// <summary>What the member has made of the log so far.</summary>
@@ -74,7 +74,11 @@ internal sealed record AppliedState(KvView View, ImmutableArray<EffectiveConfigu
 /// <param name="Snapshots">The status of its snapshots.</param>
 /// <param name="SnapshotWork">The changes of snapshot files that were in progress when the learner stopped.</param>
 /// <param name="IsCorrupt">Whether the member stops because its log or state differs from that of the others.</param>
-internal sealed record LearnerFacts(SnapshotStatus Snapshots, Task SnapshotWork, bool IsCorrupt = false);
+internal sealed record LearnerFacts(SnapshotStatus Snapshots, Task SnapshotWork, bool IsCorrupt = false)
+{
+    /// <summary>Whether the roles must stop, because the member was removed.</summary>
+    public bool IsRemoved { get; init; }
+}
 
 /// <summary>What the guard against a split brain has found out.</summary>
 /// <param name="AwaitedStandbys">See <see cref="MemberStatus.AwaitedStandbys"/>.</param>

@@ -10,7 +10,12 @@ namespace PaxosStore.Node.Facts;
 /// <see cref="FactWriters"/>. Quorums never depend on these facts.
 /// </summary>
 /// <remarks>All times are those of <see cref="MemberClock.Elapsed"/>.</remarks>
-internal sealed class MemberFacts(FactWriters facts) : IProposerInputs, IAcceptorInputs, IChecksumInputs, IFacadeInputs
+internal sealed class MemberFacts(FactWriters facts)
+    : IRoleFacts,
+        IProposerInputs,
+        IAcceptorInputs,
+        IChecksumInputs,
+        IFacadeInputs
 {
     private Func<MemberId, DiskLevel?>? _findDiskLevel;
 
@@ -22,6 +27,9 @@ internal sealed class MemberFacts(FactWriters facts) : IProposerInputs, IAccepto
 
     /// <inheritdoc cref="IdentityFacts.Generation"/>
     public Generation? Generation => facts.Identity.Value.Generation;
+
+    /// <summary>Gets whether the roles run. Until then the process must not use its member ID.</summary>
+    public bool HasStarted => facts.HasStarted.Value;
 
     public LifeFacts Life => facts.Life.Value;
 
@@ -79,6 +87,10 @@ internal sealed class MemberFacts(FactWriters facts) : IProposerInputs, IAccepto
     public long DoneVersion => Math.Max(Acceptor.DoneVersion, Life.IsReleased ? Newest.Version : 0);
 
     public LearnerFacts Learner => facts.Learner.Value;
+
+    JournalStatus IRoleFacts.Journal => Acceptor.Journal;
+
+    bool IRoleFacts.IsRemoved => Learner.IsRemoved;
 
     public ImmutableDictionary<MemberId, PeerFacts> Peers => facts.Peers.Value;
 

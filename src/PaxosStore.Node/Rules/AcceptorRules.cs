@@ -32,7 +32,7 @@ internal readonly record struct JournalWork(ImmutableArray<JournalRecord> Record
 /// Steps the <see cref="Acceptor"/>, and decides when its journal takes a write. A full disk, or a database that is
 /// known to be down, delays the write, and with it the votes.
 /// </summary>
-internal sealed class AcceptorRules(Roles roles, IAcceptorInputs member, MeasureDisk measureDisk, ILogger log)
+internal sealed class AcceptorRules(AcceptorDriver driver, IAcceptorInputs member, MeasureDisk measureDisk, ILogger log)
 {
     // A write that lacks disk space normally waits only until a snapshot has freed the journal. A large snapshot takes
     // a while, so such a wait alone reports the disk as full only after this time.
@@ -66,19 +66,23 @@ internal sealed class AcceptorRules(Roles roles, IAcceptorInputs member, Measure
     {
         _hasBegun = true;
         _hadFreeSpaceAt = now;
-        Facts = Facts with { LastWrite = lastWrite, MayVote = roles.Acceptor.Configurations.IsVoterInAll(member.Self) };
-        var output = roles.Begin();
+        Facts = Facts with
+        {
+            LastWrite = lastWrite,
+            MayVote = driver.Acceptor.Configurations.IsVoterInAll(member.Self),
+        };
+        var output = driver.Begin();
         _awaitsFirstWrite = !output.RecordsToWrite.IsEmpty;
         return Complete(output) with { HasStarted = !_awaitsFirstWrite };
     }
 
     public AcceptorEffects Step(MemberId from, Message message, Instant now) =>
-        _hasBegun ? Complete(roles.Step(Role.Acceptor, from, message, now)) : new AcceptorEffects([]);
+        _hasBegun ? Complete(driver.Step(from, message, now)) : new AcceptorEffects([]);
 
     /// <summary>Looks at the disk again, and repeats a write that waits and a deletion that has failed.</summary>
     public AcceptorEffects Tick(Instant now)
     {
-        var effects = Complete(roles.Tick(Role.Acceptor, now));
+        var effects = Complete(driver.Tick(now));
         _mustMeasure = true;
         TrackVote();
 
@@ -96,7 +100,7 @@ internal sealed class AcceptorRules(Roles roles, IAcceptorInputs member, Measure
     public AcceptorEffects OnWritten(long write)
     {
         Facts = Facts with { LastWrite = write };
-        var effects = Complete(roles.OnWritten()) with { HasStarted = _awaitsFirstWrite };
+        var effects = Complete(driver.OnWritten()) with { HasStarted = _awaitsFirstWrite };
         _awaitsFirstWrite = false;
         return effects;
     }
@@ -135,6 +139,11 @@ internal sealed class AcceptorRules(Roles roles, IAcceptorInputs member, Measure
 
     private AcceptorEffects Complete(RoleOutput output)
     {
+        if (!ReferenceEquals(driver.Status, Facts.Journal))
+        {
+            Facts = Facts with { Journal = driver.Status };
+        }
+
         Delete(output.DeleteThroughWrite);
         var records = output.RecordsToWrite;
         if (!records.IsEmpty)
@@ -154,13 +163,13 @@ internal sealed class AcceptorRules(Roles roles, IAcceptorInputs member, Measure
 
     private bool CheckFreeSpace(TimeSpan now)
     {
-        var usage = measureDisk(roles.JournalBytes, roles.PinnedBytes);
-        var hasFreeSpace = MayWrite(usage, _unwritten.Sum(record => record.Size), roles.IsTruncating);
-        roles.MaxBacklogBytes = StoragePolicy.GetMaxBacklog(usage);
+        var usage = measureDisk(driver.JournalBytes, driver.PinnedBytes);
+        var hasFreeSpace = MayWrite(usage, _unwritten.Sum(record => record.Size), driver.IsTruncating);
+        driver.MaxBacklogBytes = StoragePolicy.GetMaxBacklog(usage);
         TrackDiskLevel(usage, hasFreeSpace, now);
         if (!hasFreeSpace)
         {
-            Delete(roles.TakeReplacedWrites());
+            Delete(driver.TakeReplacedWrites());
         }
 
         return hasFreeSpace;
@@ -177,9 +186,9 @@ internal sealed class AcceptorRules(Roles roles, IAcceptorInputs member, Measure
 
     private void TrackVote()
     {
-        if (roles.Acceptor.DoneVersion > Facts.DoneVersion)
+        if (driver.Acceptor.DoneVersion > Facts.DoneVersion)
         {
-            Facts = Facts with { DoneVersion = roles.Acceptor.DoneVersion };
+            Facts = Facts with { DoneVersion = driver.Acceptor.DoneVersion };
         }
 
         var newest = member.Newest;

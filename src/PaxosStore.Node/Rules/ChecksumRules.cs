@@ -25,13 +25,13 @@ internal readonly record struct ChecksumEffects(
 /// Decides when a member compares its log and state with a peer's, and what follows from the result. The
 /// <see cref="ChecksumLedger"/> does the comparing.
 /// </summary>
-/// <param name="roles">The member's roles.</param>
+/// <param name="learner">The member's learner.</param>
 /// <param name="state">Its state machine.</param>
 /// <param name="member">Its facts.</param>
 /// <param name="interval">The time between two reports.</param>
 /// <param name="log">The log.</param>
 internal sealed class ChecksumRules(
-    Roles roles,
+    LearnerDriver learner,
     KvStateMachine state,
     IChecksumInputs member,
     TimeSpan interval,
@@ -47,8 +47,8 @@ internal sealed class ChecksumRules(
     /// </summary>
     public bool IsCorrupt => _ledger.CorruptSlot is not null;
 
-    /// <summary>Is <see cref="Roles.IsJournalConfirmedBy"/>. Only the simulator's mutants replace it.</summary>
-    public Func<MemberId, bool> IsJournalConfirmedBy { get; set; } = roles.IsJournalConfirmedBy;
+    /// <summary>Is <see cref="RoleDriver.IsJournalConfirmedBy"/>. Only the simulator's mutants replace it.</summary>
+    public Func<MemberId, bool> IsJournalConfirmedBy { get; set; } = learner.IsJournalConfirmedBy;
 
     // A state that waits for a snapshot is behind the learner's slot, so the peers would take it for corrupt.
     private bool MayCompare => !state.NeedsSnapshot;
@@ -70,7 +70,7 @@ internal sealed class ChecksumRules(
             // stop it as corrupt until an operator acts. So send the journal report first: a member whose journal
             // proves outdated replaces itself. A known voter's checksum is compared at once, because that voter may
             // need the answer to learn that the others have lost its writes.
-            _ledger.Outbox.Add(roles.CreateJournalReport(from));
+            _ledger.Outbox.Add(learner.CreateJournalReport(from));
         }
         else if (MayCompare)
         {

@@ -23,7 +23,7 @@ internal sealed class ProposerRules
 {
     private static readonly TimeSpan ContactResolution = TimeSpan.FromMilliseconds(20);
 
-    private readonly Roles _roles;
+    private readonly ProposerDriver _driver;
     private readonly IProposerInputs _member;
     private readonly ILogger _log;
     private readonly LogTimeTrigger _logTime = new();
@@ -33,9 +33,9 @@ internal sealed class ProposerRules
     // The time of the extra tick. Only an earlier deadline moves it; a later one is set after the next tick.
     private TimeSpan _tickAt = TimeSpan.MaxValue;
 
-    public ProposerRules(Roles roles, IProposerInputs member, ILogger log)
+    public ProposerRules(ProposerDriver driver, IProposerInputs member, ILogger log)
     {
-        _roles = roles;
+        _driver = driver;
         _member = member;
         _log = log;
         Proposer.MayPromote = id => Promotion.FindObstacle(member.Applied.View, member.Newest, id) is null;
@@ -44,10 +44,10 @@ internal sealed class ProposerRules
     /// <summary>Gets the facts after the last step.</summary>
     public LeaderFacts Facts { get; private set; } = new();
 
-    private Proposer Proposer => _roles.Proposer;
+    private Proposer Proposer => _driver.Proposer;
 
     public ProposerEffects Step(MemberId from, Message message, Instant now) =>
-        Complete(_roles.Step(Role.Proposer, from, message, now), now);
+        Complete(_driver.Step(from, message, now), now);
 
     /// <summary>Sends heartbeats and batches that are due, or begins an election.</summary>
     public ProposerEffects Tick(Instant now)
@@ -58,7 +58,7 @@ internal sealed class ProposerRules
         // cause a split brain. So a voter that has seen no leader since its start skips its ticks, which begin
         // elections, until the standby has answered. It still votes for others that need not wait.
         var mustWait = !Facts.HasHadLeader && _member.AwaitsStandby && _phase != ProposerPhase.Preparing;
-        return mustWait ? new ProposerEffects([]) : Complete(_roles.Tick(Role.Proposer, now), now);
+        return mustWait ? new ProposerEffects([]) : Complete(_driver.Tick(now), now);
     }
 
     /// <summary>Lets an idle leader propose an empty batch, so that leases expire. Call it after each tick.</summary>

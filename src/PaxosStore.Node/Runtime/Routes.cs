@@ -27,6 +27,9 @@ internal sealed class Routes(MemberFacts facts, string ownUrl, PaxosTrace trace)
 
     public IPeerLinks? Links { get; set; }
 
+    /// <summary>Gets or sets this member's <see cref="AkkaNames.StoreInbox"/>.</summary>
+    public IActorRef? StoreInbox { get; set; }
+
     /// <summary>Overrides the listed addresses of members. Startup sets it before any role runs.</summary>
     public ImmutableDictionary<(MemberId Member, string Listed), string> Moved
     {
@@ -87,13 +90,14 @@ internal sealed class Routes(MemberFacts facts, string ownUrl, PaxosTrace trace)
 
     public void Register(Role role, IActorRef actor) => _local[(int)role] = actor;
 
+    /// <summary>Returns the name of the actor to which peers send the messages for a role.</summary>
     public static string GetActorName(Role role) =>
         role switch
         {
             Role.Proposer => "proposer",
             Role.Acceptor => "acceptor",
             Role.Learner => "learner",
-            _ => AkkaNames.FacadeActor,
+            _ => AkkaNames.StoreInbox,
         };
 
     /// <summary>
@@ -176,6 +180,10 @@ internal sealed class Routes(MemberFacts facts, string ownUrl, PaxosTrace trace)
 
     /// <summary>Forwards a message to another role of this member.</summary>
     public void Forward(object message, Role role) => _local[(int)role]?.Tell(message, ActorRefs.NoSender);
+
+    /// <summary>Delivers a peer's message that has bypassed Akka.Remote, to the actor that Akka would reach.</summary>
+    public void Receive(PeerMessage message, Role role) =>
+        (role == Role.Facade ? StoreInbox : _local[(int)role])?.Tell(message, ActorRefs.NoSender);
 
     /// <summary>
     /// Returns whether a message comes from this cluster, and remembers how to answer a sender that is unknown or has

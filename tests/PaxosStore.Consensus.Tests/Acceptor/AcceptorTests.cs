@@ -259,7 +259,7 @@ public class AcceptorTests
     {
         var far = new Slot(3_000_000_000);
         var journal = new JournalWrite(1, [Vote(1), new AcceptRecord(far, Leader, V(2))]);
-        var roles = new Roles(
+        var roles = new MemberRoles(
             new RolesStart(Self, LogBase.Initial(Three)) { Journal = JournalSummary.From([journal]) },
             new PaxosOptions()
         );

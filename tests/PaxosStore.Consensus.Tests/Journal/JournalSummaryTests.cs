@@ -25,8 +25,8 @@ public class JournalSummaryTests
                 Snapshot = snapshot,
             };
 
-            var roles = new Roles(start, options);
-            var applied = roles.Replay(Source(writes)).Concat(roles.BeginLearner(default)).SelectMany(GetValues);
+            var roles = new MemberRoles(start, options);
+            var applied = roles.Replay(Source(writes)).Concat(roles.LearnerDriver.Begin(default)).SelectMany(GetValues);
 
             var chosen = expected.GetRecoveredLog(expected.Base).OfType<Entries>().SelectMany(part => part.Values);
             Assert.Equal(chosen, applied.ToList());
@@ -132,10 +132,10 @@ public class JournalSummaryTests
             [new BaseRecord(snapshot, Ballot.None, snapshot.Through)],
         ]);
         var start = new RolesStart(Self, Beginning) { Journal = JournalSummary.From(writes), Snapshot = snapshot };
-        var roles = new Roles(start, new PaxosOptions());
+        var roles = new MemberRoles(start, new PaxosOptions());
 
-        Assert.Equal(1, roles.TakeReplacedWrites());
-        Assert.Equal(writes[1].Records[0].Size, roles.JournalBytes);
+        Assert.Equal(1, roles.AcceptorDriver.TakeReplacedWrites());
+        Assert.Equal(writes[1].Records[0].Size, roles.AcceptorDriver.JournalBytes);
     }
 
     /// <summary>Drives an acceptor with new leaders, votes beyond gaps, changes, catch-up and truncations.</summary>

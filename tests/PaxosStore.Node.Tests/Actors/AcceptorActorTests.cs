@@ -25,7 +25,7 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
     private readonly TestProbe _proposer;
     private readonly TestProbe _learner;
     private int _written;
-    private Roles? _roles;
+    private AcceptorDriver? _driver;
     private bool _hasDiskSpace = true;
 
     public AcceptorActorTests()
@@ -125,7 +125,7 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
 
         var replayed = await JournalReader.ReadAsync(Sys, _member.Identity);
         Assert.Equal([_member.Identity], replayed.Owners);
-        var recovered = Roles(replayed.Summary).Acceptor;
+        var recovered = Recover(replayed.Summary).Acceptor;
         Assert.Equal(new Ballot(9, Ballot.Member), recovered.Promised);
         Assert.Equal(new Slot(1), recovered.Last);
     }
@@ -226,7 +226,7 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
         }
 
         Assert.InRange(taken, 1, bound / large.Length);
-        Assert.True(_roles!.IsDiskBehind);
+        Assert.True(_driver!.IsDiskBehind);
         Assert.Empty(VotesSoFar());
 
         Volatile.Write(ref _hasDiskSpace, true);
@@ -235,7 +235,7 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
             Assert.Equal(new Slot(slot), Message<Accepted>(_proposer).First);
         }
 
-        Assert.False(_roles!.IsDiskBehind);
+        Assert.False(_driver!.IsDiskBehind);
         for (var slot = taken + 1; slot <= sent; slot++)
         {
             acceptor.Tell(Accept(slot, large));
@@ -260,7 +260,7 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
         }
 
         _hasDiskSpace = false;
-        var acceptor = Create(Roles(JournalSummary.From(writes)));
+        var acceptor = Create(Recover(JournalSummary.From(writes)));
         acceptor.Tell(Tick.Instance);
 
         AwaitCondition(() => _journal.Events is [{ SequenceNr: 2 }]);
@@ -275,8 +275,8 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
     /// <summary>Starts an acceptor with an empty journal and waits for its first write.</summary>
     private IActorRef Start()
     {
-        _roles = Roles(null);
-        var acceptor = Create(_roles);
+        _driver = Recover(null);
+        var acceptor = Create(_driver);
         _parent.ExpectMsg<AcceptorStarted>();
         Assert.Equal(_member.Identity.ToRecord("solo"), _journal.StartedWrites[0].Records[0]);
         _written = _journal.Events.Count;
@@ -285,13 +285,17 @@ public sealed class AcceptorActorTests : LongTimeoutTestKit
 
     private LogBase InitialBase => LogBase.Initial(MemberIdentity.FirstConfiguration(_member.Settings));
 
-    private Roles Roles(JournalSummary? journal) =>
-        new(new RolesStart(_member.Self, InitialBase) { Journal = journal }, _member.Settings.Paxos);
+    private AcceptorDriver Recover(JournalSummary? journal) =>
+        new RecoveredRoles(
+            new RolesStart(_member.Self, InitialBase) { Journal = journal },
+            _member.Settings.Paxos,
+            _member.Facts
+        ).AcceptorDriver;
 
-    private IActorRef Create(Roles roles)
+    private IActorRef Create(AcceptorDriver driver)
     {
         var disk = new DiskSpace(TimeProvider.System, () => (0, Volatile.Read(ref _hasDiskSpace) ? 1L << 40 : 0));
-        var acceptor = _parent.ChildActorOf(_bench.Services.CreateAcceptor(roles, disk));
+        var acceptor = _parent.ChildActorOf(_bench.Services.CreateAcceptor(driver, disk, monitor: _parent));
         acceptor.Tell(new StartAcceptor());
         return acceptor;
     }

@@ -2,6 +2,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Node.Actors;
+using PaxosStore.Node.Disk;
 using PaxosStore.Node.Disk.Storage;
 using PaxosStore.Node.Facade;
 using PaxosStore.Node.Facts;
@@ -31,11 +32,13 @@ internal sealed class ActorBench : IDisposable
         var log = NullLogger.Instance;
         Writers = new FactWriters(identity, MemberIdentity.FirstConfiguration(settings), new FactChanges(time));
         Member = new MemberContext(settings, new MemberFacts(Writers), new MemberClock(time));
+        var snapshots = MemberStart.Survey(settings, _directory, log).Files;
         Services = new MemberServices(Member, Writers, State, log)
         {
             Store = new PaxosKvStore(Member, State, Writers.HasCaughtUp, () => 0),
             Directory = _directory,
-            Start = MemberStart.Begin(settings, _directory, log),
+            Snapshots = snapshots,
+            Workers = new DiskWorkers(Member, _directory, snapshots, State, Writers.PendingRepairs, log, _ => { }),
             Guard = new SplitBrainGuard(
                 Member,
                 Writers.Fencing,

@@ -4,6 +4,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Node.Actors;
 using PaxosStore.Node.Facts;
 using PaxosStore.Node.Lifecycle.Startup;
 using PaxosStore.Node.Network.Wire;
@@ -81,7 +82,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     [Fact]
     public void A_cold_voter_begins_no_election_until_its_standby_has_answered()
     {
-        var rules = new ProposerRules(Roles(_member, []), _member.Facts, NullLogger.Instance);
+        var rules = new ProposerRules(Roles(_member, []).ProposerDriver, _member.Facts, NullLogger.Instance);
         _bench.Writers.Fencing.Publish(new FencingFacts(["standby"], []));
         Assert.Empty(rules.Tick(_member.Clock.Now).Messages);
 
@@ -117,7 +118,7 @@ public sealed class RoleActorTests : LongTimeoutTestKit
         var member = bench.Member;
         member.Routes.Register(Role.Acceptor, acceptor);
         member.Routes.Register(Role.Facade, facade);
-        var proposer = Sys.ActorOf(bench.Services.CreateProposer(Roles(member, [])));
+        var proposer = Sys.ActorOf(bench.Services.CreateProposer(Roles(member, []).ProposerDriver));
         member.Routes.Register(Role.Proposer, proposer);
         proposer.Tell(Tick.Instance);
         var prepare = (Prepare)acceptor.ExpectMsg<PeerMessage>().Message;
@@ -138,39 +139,35 @@ public sealed class RoleActorTests : LongTimeoutTestKit
     [Trait("Suite", "Long")]
     public async Task A_role_that_breaks_an_invariant_stops_the_member()
     {
-        var supervisor = await StartMemberAsync();
-        Sys.ActorSelection(supervisor.Path / "acceptor")
-            .Tell(TestMember.MessageToSelf(_member, new Learned(new Slot(1), new Slot(1_000_000), [])));
-        Assert.Contains(
-            "a protocol invariant was violated",
-            await _bench.Failed.WaitAsync(TimeSpan.FromSeconds(10)),
-            StringComparison.Ordinal
-        );
+        var gap = new Learned(new Slot(1), new Slot(1_000_000), []);
+
+        var reason = await FailAsync(Role.Acceptor, _ => gap);
+
+        Assert.Contains("a protocol invariant was violated", reason, StringComparison.Ordinal);
     }
 
     [Fact]
     public async Task A_role_that_throws_stops_the_member()
     {
-        var supervisor = await StartMemberAsync();
-        var far = new Slot(_member.View.AppliedSlot + 1);
-        var garbage = new Entries(
-            far,
-            [.. Enumerable.Range(0, 1_000).Select(_ => TestMember.Value([255, 254]))],
-            far + 999
-        );
-        Sys.ActorSelection(supervisor.Path / "learner").Tell(TestMember.MessageToSelf(_member, garbage));
-        Assert.Contains(
-            "paxosctl offline export",
-            await _bench.Failed.WaitAsync(TimeSpan.FromSeconds(10)),
-            StringComparison.Ordinal
-        );
+        var garbage = Enumerable.Range(0, 1_000).Select(_ => TestMember.Value([255, 254]));
+
+        var reason = await FailAsync(Role.Learner, next => new Entries(next, [.. garbage], next + 999));
+
+        Assert.Contains("paxosctl offline export", reason, StringComparison.Ordinal);
     }
 
     [Fact]
     public async Task A_journal_that_fails_stops_the_member()
     {
         JournalControl.Of(Sys).Failure = new InvalidOperationException("no space left");
-        StartSupervisor();
+        var services = _bench.Services;
+        var start = new RolesStart(_member.Self, LogBase.Initial(_member.Newest));
+        var driver = new RecoveredRoles(start, _member.Settings.Paxos, _member.Facts).AcceptorDriver;
+        var props = services.CreateAcceptor(driver, services.Directory.Space, monitor: TestActor);
+
+        Sys.ActorOf(services.CreateSupervisor()).Tell(new StartChild("acceptor", props), TestActor);
+        ExpectMsg<ChildStarted>().Child.Tell(new StartAcceptor());
+
         Assert.Contains(
             "no space left",
             await _bench.Failed.WaitAsync(TimeSpan.FromSeconds(10)),
@@ -178,22 +175,29 @@ public sealed class RoleActorTests : LongTimeoutTestKit
         );
     }
 
-    private static Roles Roles(MemberContext member, params JournalRecord[] journal)
+    private static RecoveredRoles Roles(MemberContext member, params JournalRecord[] journal)
     {
         var beginning = LogBase.Initial(MemberIdentity.FirstConfiguration(member.Settings));
-        return new Roles(
+        return new RecoveredRoles(
             new RolesStart(member.Self, beginning)
             {
                 Journal = JournalSummary.From([new JournalWrite(1, [.. journal])]),
             },
-            member.Settings.Paxos
+            member.Settings.Paxos,
+            member.Facts
         );
     }
 
     private IActorRef Learner(IActorRef facade, params JournalRecord[] journal)
     {
         _member.Routes.Register(Role.Facade, facade);
-        return Sys.ActorOf(_bench.Services.CreateLearner(new StartupState(Roles(_member, journal), null, null)));
+        var startup = new StartupState(Roles(_member, journal), null, null);
+        var learner = Sys.ActorOf(_bench.Services.CreateLearner(startup, monitor: TestActor));
+
+        // A peer's message can arrive before the start.
+        learner.Tell(TestMember.MessageToSelf(_member, new ChosenUpTo(Ballot.None, Slot.Zero)));
+        learner.Tell(new StartLearner());
+        return learner;
     }
 
     protected override void AfterAll()
@@ -202,12 +206,15 @@ public sealed class RoleActorTests : LongTimeoutTestKit
         _bench.Dispose();
     }
 
-    private async Task<IActorRef> StartMemberAsync()
+    /// <summary>Sends a role of a running member a message about the next slot, and returns why it stops.</summary>
+    private static async Task<string> FailAsync(Role role, Func<Slot, Message> create)
     {
-        var supervisor = StartSupervisor();
-        await AwaitConditionAsync(() => Task.FromResult(_member.View.AppliedSlot > 0), TimeSpan.FromSeconds(10));
-        return supervisor;
+        await using var cluster = await InProcessCluster.FormAsync("", "solo");
+        var store = cluster["solo"].Store;
+        var message = create(new Slot(store.View.AppliedSlot + 1));
+        cluster["solo"]
+            .System.ActorSelection($"/user/{AkkaNames.RootActor}/{Routes.GetActorName(role)}")
+            .Tell(new PeerMessage(store.Status.ClusterId, new MemberId(store.Status.MemberId), message));
+        return await cluster.FailureAsync("solo");
     }
-
-    private IActorRef StartSupervisor() => Sys.ActorOf(_bench.Services.CreateSupervisor(), AkkaNames.RootActor);
 }

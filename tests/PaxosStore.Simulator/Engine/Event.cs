@@ -22,6 +22,7 @@ internal enum EventKind : byte
     HostTick,
     HostMessage,
     FileWork,
+    Stop,
 }
 
 /// <summary>An event at a moment of virtual time.</summary>
@@ -52,6 +53,7 @@ internal sealed class Counters
     public long Duplicated { get; set; }
     public long Late { get; set; }
     public long DroppedByBacklog { get; set; }
+    public long StaleFacts { get; set; }
     public long Cut { get; set; }
     public long Crashes { get; set; }
     public long RecordsLost { get; set; }
@@ -136,6 +138,7 @@ internal sealed class Counters
         Reverts += o.Reverts;
         Restores += o.Restores;
         DroppedByBacklog = DroppedByBacklog + o.DroppedByBacklog;
+        StaleFacts += o.StaleFacts;
     }
 
     public override string ToString() =>
@@ -151,6 +154,7 @@ internal sealed class Counters
             values: back pressure {BackPressure:N0}, repairs {Repairs:N0}
             operator: reverts {Reverts:N0}, restores {Restores:N0}
             members: changes {Changes:N0}, joined {Joined:N0}, removed {Removed:N0}
+            roles: stale facts read {StaleFacts:N0}
             messages {Messages:N0}: dropped {Dropped:N0}, duplicated {Duplicated:N0}, late {Late:N0}, cut off {Cut:N0}, while a disk was behind {DroppedByBacklog:N0}
             """;
 }

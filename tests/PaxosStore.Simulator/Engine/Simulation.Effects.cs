@@ -33,6 +33,8 @@ internal sealed partial class Simulation
 
     public void Perform(SimMember node, AcceptorEffects effects, bool answersFetch = false)
     {
+        node.Rules.PublishRoleFacts();
+
         // A fetch casts no vote. It only repeats the votes that the image already holds to the node's own learner.
         if (!answersFetch)
         {
@@ -69,13 +71,14 @@ internal sealed partial class Simulation
 
         if (effects.IsOutdated)
         {
-            StopPermanently(node, StopReason.Outdated);
+            OnRoleStopped(node, StopReason.Outdated);
         }
     }
 
     /// <summary>Executes a step of the learner.</summary>
     public void Perform(SimMember node, RoleOutput ready)
     {
+        node.Rules.PublishRoleFacts();
         CheckOldImage(node, ready.MessagesToSend);
         node.AddRoutes(node.Learner.ActiveConfigurations);
         if (!TrySend(node, Role.Learner, ready.MessagesToSend))
@@ -103,7 +106,7 @@ internal sealed partial class Simulation
 
         if (ready.Stop != StopReason.None)
         {
-            StopPermanently(node, ready.Stop);
+            OnRoleStopped(node, ready.Stop);
         }
         else if (ready.ValuesToApply.Count > 0)
         {

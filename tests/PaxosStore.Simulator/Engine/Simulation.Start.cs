@@ -31,7 +31,8 @@ internal sealed partial class Simulation
         try
         {
             node.Files = node.Disk is { } disk ? new MemberFiles(this, node, _plan, disk) : null;
-            node.Start(_now, node.Files?.MeasureDisk ?? Disks?.CreateMeasure(node));
+            var roleFacts = new DelayedFacts(_plan, () => _now, Counters);
+            node.Start(_now, roleFacts, node.Files?.MeasureDisk ?? Disks?.CreateMeasure(node));
         }
         catch (InvariantViolationException x)
         {
@@ -77,12 +78,31 @@ internal sealed partial class Simulation
 
         node.Files?.EndReplay();
         yield return () => Perform(node, node.Rules.Acceptor.Begin(lastWrite: 0, node.Elapsed(_now)));
-        foreach (var ready in node.Roles.BeginLearner(node.Instant(_now)))
+        foreach (var ready in node.Rules.Learner.Begin(node.Instant(_now)))
         {
             yield return () => Perform(node, ready);
         }
 
         node.Files?.EndFirstSteps();
+    }
+
+    /// <summary>
+    /// Ends a process after one of its roles has stopped. If facts are late, the other roles work on meanwhile: first
+    /// without knowing of the stop, and then knowing.
+    /// </summary>
+    private void OnRoleStopped(SimMember node, StopReason reason)
+    {
+        if (_plan.FactDelay == 0)
+        {
+            StopPermanently(node, reason);
+            return;
+        }
+
+        Trace.Note(_now, node.Index, $"a role stops: {reason}");
+        After(
+            2 * _plan.FactDelay,
+            new Event(EventKind.Stop, node.Index, Incarnation: node.Incarnation, Arg: (long)reason)
+        );
     }
 
     private void StopPermanently(SimMember node, StopReason reason)

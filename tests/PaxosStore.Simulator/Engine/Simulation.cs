@@ -302,6 +302,9 @@ internal sealed partial class Simulation : IRun
                 case EventKind.FileWork:
                     ((FileWork)e.Message!).Run();
                     break;
+                case EventKind.Stop:
+                    StopPermanently(node, (StopReason)e.Arg);
+                    break;
                 default:
                     Tick(node, e);
                     break;
@@ -338,7 +341,7 @@ internal sealed partial class Simulation : IRun
             return;
         }
 
-        if (node.Roles.IsDiskBehind)
+        if (node.Roles.AcceptorDriver.IsDiskBehind)
         {
             Counters.DroppedByBacklog++;
         }
@@ -378,7 +381,7 @@ internal sealed partial class Simulation : IRun
                 );
                 break;
             default:
-                Perform(node, CheckMemory(node.Roles.Step(role, from, message, now)));
+                Perform(node, CheckMemory(node.Rules.Learner.Step(from, message, now)));
                 break;
         }
 
@@ -440,7 +443,7 @@ internal sealed partial class Simulation : IRun
 
         if (IsStill(node, e) && HasStarted(node, Role.Learner))
         {
-            Perform(node, node.Roles.Tick(Role.Learner, node.Instant(_now)));
+            Perform(node, node.Rules.Learner.Tick(node.Instant(_now)));
         }
 
         var isRunning = IsStill(node, e) && HasStarted(node, Role.Acceptor) && HasStarted(node, Role.Learner);

@@ -112,7 +112,7 @@ internal sealed partial class MemberFiles : ISnapshotHost, IHistoryHost
     IEnumerable<LargeValue> ISnapshotHost.GetQueuedHistory() => _history.GetQueuedValues();
 
     void ISnapshotHost.OnPieceStored(long stateBytes) =>
-        _sim.Perform(_node, _node.Roles.OnPieceStored(_node.Elapsed(_sim.Now)));
+        _sim.Perform(_node, _node.Rules.Learner.OnPieceStored(_node.Elapsed(_sim.Now)));
 
     void ISnapshotHost.Install(CompletedSnapshot snapshot)
     {
@@ -125,7 +125,7 @@ internal sealed partial class MemberFiles : ISnapshotHost, IHistoryHost
             _sim.Workload.OnInstalled(_node, covers);
         }
 
-        _sim.Perform(_node, _node.Roles.Install(covers, _node.Elapsed(_sim.Now)));
+        _sim.Perform(_node, _node.Rules.Learner.Install(covers, _node.Elapsed(_sim.Now)));
     }
 
     private void RunInBackground(Action work, Action<Exception?> then)

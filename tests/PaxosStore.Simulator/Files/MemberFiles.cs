@@ -130,7 +130,7 @@ internal sealed partial class MemberFiles : IDisposable
     public void EndReplay()
     {
         Values.Appender.OnBufferFull = WakeWriter;
-        _keeper = new SnapshotKeeper(this, _policy, _node.Roles, Machine, _snapshots, _loaded, _space, _log, default);
+        _keeper = new SnapshotKeeper(this, _policy, _node.Learner, Machine, _snapshots, _loaded, _space, _log, default);
     }
 
     /// <summary>Enables backpressure, which the server's learner also applies only from its first message on.</summary>
@@ -224,8 +224,8 @@ internal sealed partial class MemberFiles : IDisposable
     private void UpdateBackPressure()
     {
         var isBehind = _hasStarted && Values.Appender.BacklogBytes >= MaxBacklogBytes;
-        _sim.Counters.BackPressure += isBehind && !_node.Roles.IsApplyBehind ? 1 : 0;
-        _node.Roles.IsApplyBehind = isBehind;
+        _sim.Counters.BackPressure += isBehind && !_node.Rules.Learner.IsApplyBehind ? 1 : 0;
+        _node.Rules.Learner.IsApplyBehind = isBehind;
     }
 
     private void Stop(string reason)

@@ -18,38 +18,49 @@ internal sealed class MemberRules<TFacts>
 {
     private readonly Plan _plan;
     private readonly Defects _defects;
+    private readonly DelayedFacts _roleFacts;
 
     /// <param name="start">What the process has found on its disk.</param>
     /// <param name="plan">The plan.</param>
     /// <param name="defects">The injected bugs.</param>
+    /// <param name="roleFacts">Carries the facts between the roles.</param>
     /// <param name="createFacts">Returns the facts, which may depend on what the roles have recovered.</param>
     /// <param name="measureDisk">Measures the disk, or is null for one that never fills.</param>
     public MemberRules(
         RolesStart start,
         Plan plan,
         Defects defects,
-        Func<Roles, TFacts> createFacts,
+        DelayedFacts roleFacts,
+        Func<RecoveredRoles, TFacts> createFacts,
         MeasureDisk? measureDisk = null
     )
     {
         _plan = plan;
         _defects = defects;
+        _roleFacts = roleFacts;
         var hasWindow = defects.Flow != FlowDefect.NoWindow;
         var options = hasWindow ? plan.Options : plan.Options with { PipelineBytes = int.MaxValue };
-        Roles = new Roles(start, options, defects.Rules);
+        Roles = new RecoveredRoles(start, options, roleFacts.For, defects.Rules);
         Facts = createFacts(Roles);
-        Proposer = new ProposerRules(Roles, Facts, NullLogger.Instance);
-        Acceptor = new AcceptorRules(Roles, Facts, measureDisk ?? MeasureEndlessDisk, NullLogger.Instance);
+        Proposer = new ProposerRules(Roles.ProposerDriver, Facts, NullLogger.Instance);
+        Acceptor = new AcceptorRules(
+            Roles.AcceptorDriver,
+            Facts,
+            measureDisk ?? MeasureEndlessDisk,
+            NullLogger.Instance
+        );
         InjectDefects();
     }
 
-    public Roles Roles { get; }
+    public RecoveredRoles Roles { get; }
 
     public TFacts Facts { get; }
 
     public ProposerRules Proposer { get; }
 
     public AcceptorRules Acceptor { get; }
+
+    public LearnerDriver Learner => Roles.LearnerDriver;
 
     /// <summary>Gets the rules for checksums. They exist after <see cref="AddStore"/>.</summary>
     public ChecksumRules Checksums { get; private set; } = null!;
@@ -64,7 +75,7 @@ internal sealed class MemberRules<TFacts>
     {
         var requestTimeout = TimeSpan.FromMicroseconds(_plan.RequestTimeout);
         var electionTimeout = _plan.Options.ElectionTimeout;
-        Checksums = new ChecksumRules(Roles, state, Facts, _plan.Options.HeartbeatInterval, NullLogger.Instance);
+        Checksums = new ChecksumRules(Learner, state, Facts, _plan.Options.HeartbeatInterval, NullLogger.Instance);
         Facade = new FacadeRules(
             Facts,
             new RequestTracker(state.View, requestTimeout, electionTimeout, newClientId),
@@ -74,6 +85,13 @@ internal sealed class MemberRules<TFacts>
         {
             Checksums.IsJournalConfirmedBy = static _ => true;
         }
+    }
+
+    /// <summary>Publishes what the last step of the acceptor or the learner has changed, as their actors do.</summary>
+    public void PublishRoleFacts()
+    {
+        _roleFacts.PublishJournal(Acceptor.Facts.Journal);
+        _roleFacts.PublishRemoval(Learner.IsRemoved);
     }
 
     private static DiskUsage MeasureEndlessDisk(long journalBytes, long pinnedBytes) =>
@@ -89,11 +107,11 @@ internal sealed class MemberRules<TFacts>
         // Only the members of a story publish their settings. In any other run, no member could be promoted.
         if (_plan.Story == Story.None || _defects.PromotesAnybody)
         {
-            Roles.Proposer.MayPromote = static _ => true;
+            Roles.ProposerDriver.Proposer.MayPromote = static _ => true;
         }
         else if (_defects.PromotionIgnoresQuota)
         {
-            Roles.Proposer.MayPromote = id =>
+            Roles.ProposerDriver.Proposer.MayPromote = id =>
                 Promotion.FindObstacle(((IProposerInputs)Facts).Applied.View, Facts.Newest, id) is not { } obstacle
                 || obstacle.Advice.Contains("--quota-backend-bytes", StringComparison.Ordinal);
         }

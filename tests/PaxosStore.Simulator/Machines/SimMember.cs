@@ -114,13 +114,13 @@ internal sealed partial class SimMember
     /// <summary>Gets the roles and rules of the last process.</summary>
     public MemberRules<SimMember> Rules { get; private set; } = null!;
 
-    public Roles Roles => Rules.Roles;
+    public RecoveredRoles Roles => Rules.Roles;
 
-    public Proposer Proposer => Roles.Proposer;
+    public Proposer Proposer => Roles.ProposerDriver.Proposer;
 
-    public Acceptor Acceptor => Roles.Acceptor;
+    public Acceptor Acceptor => Roles.AcceptorDriver.Acceptor;
 
-    public Learner Learner => Roles.Learner;
+    public Learner Learner => Roles.LearnerDriver.Learner;
 
     public IMemberState State { get; }
 
@@ -174,7 +174,7 @@ internal sealed partial class SimMember
     public long[] LocalArrival { get; } = new long[16];
 
     /// <summary>Starts a new process from the node's disk.</summary>
-    public void Start(long now, MeasureDisk? measureDisk)
+    public void Start(long now, DelayedFacts roleFacts, MeasureDisk? measureDisk)
     {
         Incarnation++;
         Up = true;
@@ -199,7 +199,7 @@ internal sealed partial class SimMember
         };
         var start = plan.ToRolesStart(covered) with { Run = Run, Seed = _seeds.Next() };
         AppliedAt = TimeSpan.Zero;
-        Rules = new MemberRules<SimMember>(start, _plan, _defects, _ => this, measureDisk);
+        Rules = new MemberRules<SimMember>(start, _plan, _defects, roleFacts, _ => this, measureDisk);
         if (snapshot is not null)
         {
             State.Load(snapshot.Data);

@@ -155,13 +155,13 @@ internal sealed class Storage(
 
         if (node.IncomingSnapshot is not { } intake)
         {
-            node.Roles.AbandonSnapshotTransfer();
+            node.Learner.AbandonSnapshotTransfer();
             return;
         }
 
         intake.Add(piece);
         var incarnation = node.Incarnation;
-        sim.Perform(node, node.Roles.OnPieceStored(node.Elapsed(sim.Now)));
+        sim.Perform(node, node.Rules.Learner.OnPieceStored(node.Elapsed(sim.Now)));
         if (!node.Up || node.Incarnation != incarnation || (piece.Index + 1 < piece.Count && !sim.Defects.InstallsPart))
         {
             return;
@@ -189,7 +189,7 @@ internal sealed class Storage(
 
         if (!whole.Intact)
         {
-            node.Roles.AbandonSnapshotTransfer();
+            node.Learner.AbandonSnapshotTransfer();
             return;
         }
 
@@ -217,6 +217,6 @@ internal sealed class Storage(
             return;
         }
 
-        sim.Perform(node, node.Roles.Install(whole.Base, node.Elapsed(sim.Now)));
+        sim.Perform(node, node.Rules.Learner.Install(whole.Base, node.Elapsed(sim.Now)));
     }
 }

@@ -113,6 +113,9 @@ internal sealed record Plan
 
     // The network, disks and clocks.
 
+    /// <summary>Gets the longest time until a role sees a fact of another role; see <see cref="DelayedFacts"/>.</summary>
+    public long FactDelay { get; init; }
+
     public double Drop { get; init; }
 
     public double Duplicate { get; init; }

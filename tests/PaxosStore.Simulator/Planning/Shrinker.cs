@@ -14,6 +14,7 @@ internal sealed class Shrinker
     [
         p => p with { AwaitsContainers = false },
         p => p with { Drop = 0, Duplicate = 0, Tail = 0, TailMean = Defaults.TailMean },
+        p => p with { FactDelay = 0 },
         p => p with { Drop = 0 },
         p => p with { Duplicate = 0 },
         p => p with { Tail = 0 },

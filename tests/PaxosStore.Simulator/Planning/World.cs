@@ -68,7 +68,17 @@ internal sealed class World
     public Plan Draw(ulong seed) => _draw(seed);
 
     private static World Create(string name, string description, Func<SplitMix, Plan> draw) =>
-        new(name, description, seed => draw(new SplitMix(Plan.Mix(seed, 1))) with { World = name, Seed = seed });
+        new(name, description, seed =>
+            draw(new SplitMix(Plan.Mix(seed, 1))) with
+            {
+                World = name,
+                Seed = seed,
+                FactDelay = DrawFactDelay(seed),
+            }
+        );
+
+    private static long DrawFactDelay(ulong seed) =>
+        Plan.Pick(new SplitMix(Plan.Mix(seed, 11)), 0, 0, 1_000, Plan.Heartbeat, 3 * Plan.Heartbeat);
 
     private static World Mix(string name, string description, params (string World, int Share)[] parts)
     {

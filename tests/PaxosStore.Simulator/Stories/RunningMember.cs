@@ -47,7 +47,8 @@ internal sealed class RunningMember
         var state = new KvStateMachine();
         var log = NullLogger.Instance;
         var seeded = start with { Seed = site.Random.Next() };
-        _rules = new MemberRules<MemberFacts>(seeded, site.Plan, site.Defects, CreateFacts);
+        var roleFacts = new DelayedFacts(site.Plan, () => site.Now, site.Counters);
+        _rules = new MemberRules<MemberFacts>(seeded, site.Plan, site.Defects, roleFacts, CreateFacts);
         _rules.AddStore(state, site.CreateId);
         var facts = _rules.Facts;
         _applier = new LogApplier(state, facts, _writers.Applied, _writers.Watchdog, site.Clock, log)
@@ -65,26 +66,28 @@ internal sealed class RunningMember
 
     public ulong ClusterId => _identity.Owner.ClusterId;
 
-    public Configuration Newest => _rules.Roles.Learner.ActiveConfigurations[^1].Configuration;
+    public Configuration Newest => Learner.ActiveConfigurations[^1].Configuration;
 
-    public bool Leads => _rules.Roles.Proposer.Phase == ProposerPhase.Leading;
+    public bool Leads => _rules.Roles.ProposerDriver.Proposer.Phase == ProposerPhase.Leading;
 
     /// <summary>Gets whether no membership change is in progress.</summary>
-    public bool IsSettled => _rules.Roles.Acceptor.DoneVersion >= Newest.Version;
+    public bool IsSettled => _rules.Roles.AcceptorDriver.Acceptor.DoneVersion >= Newest.Version;
 
     /// <summary>Gets whether the member's settings are in effect. A server is ready only then.</summary>
     public bool IsReady => _housekeeping.GetNextCommand(_applier.View, _machine.Settings) is null;
 
-    public Slot Applied => _rules.Roles.Learner.LastDeliveredSlot;
+    public Slot Applied => Learner.LastDeliveredSlot;
 
     public bool SendsClientsAway => _outages.Facts.Outage != Outage.None;
 
     /// <summary>Gets or sets whether the member applies nothing, as when its values can't reach the disk.</summary>
     public bool IsStalled
     {
-        get => _rules.Roles.IsApplyBehind;
-        set => _rules.Roles.IsApplyBehind = value;
+        get => _rules.Learner.IsApplyBehind;
+        set => _rules.Learner.IsApplyBehind = value;
     }
+
+    private Learner Learner => _rules.Learner.Learner;
 
     private MemberId Self => _identity.Owner.Self;
 
@@ -96,14 +99,10 @@ internal sealed class RunningMember
 
     public void Begin()
     {
-        _applier.FollowMembership(_rules.Roles.Learner);
-        _rules.Checksums.Record(
-            _rules.Roles.Learner.LastDeliveredSlot,
-            _rules.Roles.Learner.Base.Hash,
-            _applier.View.Checksum
-        );
+        _applier.FollowMembership(Learner);
+        _rules.Checksums.Record(Learner.LastDeliveredSlot, Learner.Base.Hash, _applier.View.Checksum);
         Perform(_rules.Acceptor.Begin(_machine.Writes.Count, Now.Elapsed));
-        foreach (var output in _rules.Roles.BeginLearner(Now))
+        foreach (var output in _rules.Learner.Begin(Now))
         {
             Perform(output);
         }
@@ -150,9 +149,9 @@ internal sealed class RunningMember
         }
     }
 
-    private MemberFacts CreateFacts(Roles roles)
+    private MemberFacts CreateFacts(RecoveredRoles roles)
     {
-        var newest = roles.Learner.ActiveConfigurations[^1].Configuration;
+        var newest = roles.LearnerDriver.Learner.ActiveConfigurations[^1].Configuration;
         _writers = new FactWriters(_identity.Owner, newest, new FactChanges(_site));
         return new MemberFacts(_writers);
     }
@@ -168,7 +167,7 @@ internal sealed class RunningMember
         Perform(_rules.Proposer.Tick(Now));
         Perform(_rules.Proposer.AdvanceLogTime(Now));
         Perform(_rules.Acceptor.Tick(Now));
-        Perform(_rules.Roles.Tick(Role.Learner, Now));
+        Perform(_rules.Learner.Tick(Now));
         _rules.Checksums.Tick(Now.Elapsed);
         _applier.Tick();
         CompareChecksums();
@@ -244,7 +243,7 @@ internal sealed class RunningMember
                 CompareChecksums();
                 break;
             default:
-                Perform(_rules.Roles.Step(role, from, message, Now));
+                Perform(_rules.Learner.Step(from, message, Now));
                 break;
         }
     }
@@ -267,6 +266,7 @@ internal sealed class RunningMember
 
     private void Perform(AcceptorEffects effects)
     {
+        _rules.PublishRoleFacts();
         _writers.Acceptor.Publish(_rules.Acceptor.Facts);
         Send(effects.Messages);
         if (_rules.Acceptor.TakeJournalWork(Now.Elapsed).Records is { IsEmpty: false } records)
@@ -280,14 +280,15 @@ internal sealed class RunningMember
 
         if (effects.IsOutdated)
         {
-            // The supervisor waits as long, and the learner still answers checksums meanwhile.
+            // The monitor waits as long, and the learner still answers checksums meanwhile.
             _machine.After(Plan.ElectionTimeout, () => StopPermanently(StopReason.Outdated));
         }
     }
 
     private void Perform(RoleOutput output)
     {
-        _applier.FollowMembership(_rules.Roles.Learner);
+        _rules.PublishRoleFacts();
+        _applier.FollowMembership(Learner);
         foreach (var chosen in output.ValuesToApply)
         {
             Apply(chosen);
@@ -388,7 +389,7 @@ internal sealed class RunningMember
             AllowsChange = true,
             DistrustsPeers = false,
             MaxNonVoting = 1,
-            ActiveConfigurations = _rules.Roles.Learner.ActiveConfigurations,
+            ActiveConfigurations = Learner.ActiveConfigurations,
             Leader = _rules.Facade.Leader,
             NameOf = id => _applier.View.Members.GetValueOrDefault(id.Value)?.Name,
             SilenceOf = id => TimeSpan.FromMicroseconds(_site.Now - _heardAt.GetValueOrDefault(id, _machine.StartedAt)),

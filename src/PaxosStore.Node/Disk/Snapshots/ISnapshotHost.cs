@@ -35,12 +35,12 @@ internal interface ISnapshotHost
     /// <summary>Returns the large values of the queued history. Background work calls it.</summary>
     IEnumerable<LargeValue> GetQueuedHistory();
 
-    /// <summary>Calls <see cref="Roles.OnPieceStored"/>.</summary>
+    /// <summary>Calls <see cref="LearnerDriver.OnPieceStored"/>.</summary>
     /// <param name="stateBytes">The memory of the state that the pieces so far have built.</param>
     void OnPieceStored(long stateBytes);
 
     /// <summary>
-    /// Installs a peer's snapshot, which is durable: first its state, then <see cref="Roles.Install"/>.
+    /// Installs a peer's snapshot, which is durable: first its state, then <see cref="LearnerDriver.Install"/>.
     /// </summary>
     void Install(CompletedSnapshot snapshot);
 }

@@ -26,7 +26,7 @@ internal sealed partial class SnapshotKeeper
     public bool IsStuck =>
         _waitsForPeerSince is { } since
         && !_isReceiving
-        && (_host.Now - since >= MaxWaitForPeer || _roles.Learner.IsSoleVoter);
+        && (_host.Now - since >= MaxWaitForPeer || _learner.IsSoleVoter);
 
     /// <summary>Answers a peer's request for a piece of the snapshot.</summary>
     public void Serve(MemberId to, SnapshotRequest request)
@@ -93,7 +93,7 @@ internal sealed partial class SnapshotKeeper
         // snapshot of its own.
         if (_policy.IsRunning || _isDeleting || _isReceiving)
         {
-            _roles.AbandonSnapshotTransfer();
+            _learner.AbandonSnapshotTransfer();
             return;
         }
 
@@ -131,7 +131,7 @@ internal sealed partial class SnapshotKeeper
             _waitsForPeerSince = _host.Now;
             _furthestPiece = -1;
             _log.StateNeedsSnapshot(_state.View.AppliedSlot + 1);
-            _roles.Learner.RequireSnapshot();
+            _learner.RequireSnapshot();
         }
     }
 
@@ -199,7 +199,7 @@ internal sealed partial class SnapshotKeeper
         }
 
         DropReceiver();
-        _roles.AbandonSnapshotTransfer();
+        _learner.AbandonSnapshotTransfer();
     }
 
     /// <summary>Frees an unfinished transfer, which can hold almost a second state.</summary>

@@ -27,7 +27,7 @@ internal sealed partial class SnapshotKeeper : IDisposable
 
     private readonly ISnapshotHost _host;
     private readonly StoragePolicy _policy;
-    private readonly Roles _roles;
+    private readonly Learner _learner;
     private readonly KvStateMachine _state;
     private readonly SnapshotFiles _files;
     private readonly DiskSpace _disk;
@@ -43,7 +43,7 @@ internal sealed partial class SnapshotKeeper : IDisposable
 
     /// <param name="host">The member.</param>
     /// <param name="policy">Its policy.</param>
-    /// <param name="roles">Its roles, of which this class uses the learner.</param>
+    /// <param name="learner">Its learner.</param>
     /// <param name="state">Its state machine.</param>
     /// <param name="files">Its snapshot files and value files.</param>
     /// <param name="kept">The snapshot that the start has loaded, or null.</param>
@@ -53,7 +53,7 @@ internal sealed partial class SnapshotKeeper : IDisposable
     public SnapshotKeeper(
         ISnapshotHost host,
         StoragePolicy policy,
-        Roles roles,
+        Learner learner,
         KvStateMachine state,
         SnapshotFiles files,
         SnapshotManifest? kept,
@@ -64,7 +64,7 @@ internal sealed partial class SnapshotKeeper : IDisposable
     {
         _host = host;
         _policy = policy;
-        _roles = roles;
+        _learner = learner;
         _state = state;
         _files = files;
         _kept = kept;
@@ -100,7 +100,7 @@ internal sealed partial class SnapshotKeeper : IDisposable
         Values.Appender.EndReuse();
         ReplaceStateIfNeeded();
         var view = _state.View;
-        if (_policy.TryBeginErasure(view.Cluster.ErasedAtSlot, _roles.Learner.HighestChosenSlot.Number, _host.Now))
+        if (_policy.TryBeginErasure(view.Cluster.ErasedAtSlot, _learner.HighestChosenSlot.Number, _host.Now))
         {
             _host.RenewJournal();
         }
@@ -151,7 +151,7 @@ internal sealed partial class SnapshotKeeper : IDisposable
 
         var usage = RecordState();
         var kind = _policy.Decide(usage, slot, _host.Now);
-        if (kind == SnapshotKind.None || _roles.Learner.IsFetchingSnapshot || _isReceiving || _isDeleting)
+        if (kind == SnapshotKind.None || _learner.IsFetchingSnapshot || _isReceiving || _isDeleting)
         {
             return;
         }
@@ -163,7 +163,7 @@ internal sealed partial class SnapshotKeeper : IDisposable
         {
             IsThorough = kind == SnapshotKind.Thorough,
         };
-        var job = new Job(pin, _roles.Learner.Base, collection, _kept, _host.Now)
+        var job = new Job(pin, _learner.Base, collection, _kept, _host.Now)
         {
             NextLocation = Values.Appender.NextLocation,
         };

@@ -10,7 +10,7 @@ internal readonly record struct DiskUsage(long TotalBytes, long FreeBytes)
     /// <summary>The size of the journal, without the three partly used files that any journal has.</summary>
     public long JournalBytes { get; init; }
 
-    /// <inheritdoc cref="Consensus.Roles.PinnedBytes"/>
+    /// <inheritdoc cref="Consensus.AcceptorDriver.PinnedBytes"/>
     public long PinnedBytes { get; init; }
 
     /// <summary>The size of the member's snapshot.</summary>

@@ -6,7 +6,10 @@ using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Lifecycle.Joining;
 
-/// <summary>Drives a <see cref="JoinAttempt"/>, sends its last step to the parent, and stops.</summary>
+/// <summary>Begins the attempt of a <see cref="JoinActor"/>, which answers with its last <see cref="JoinStep"/>.</summary>
+internal sealed record BeginJoin : INoSerializationVerificationNeeded;
+
+/// <summary>Drives a <see cref="JoinAttempt"/>, reports its last step, and stops.</summary>
 internal sealed class JoinActor(MemberContext context, JoinAttempt attempt, FactWriter<string?> progress, ILogger log)
     : UntypedActor,
         IWithTimers
@@ -14,20 +17,20 @@ internal sealed class JoinActor(MemberContext context, JoinAttempt attempt, Fact
     // The minimum time before each log line about the join. A normal first start finishes sooner, and logs none.
     private static readonly TimeSpan ReportInterval = TimeSpan.FromSeconds(2);
 
+    private IActorRef _caller = ActorRefs.Nobody;
     private TimeSpan _reportAt;
 
     public ITimerScheduler Timers { get; set; } = null!;
-
-    protected override void PreStart()
-    {
-        _reportAt = context.Elapsed + ReportInterval;
-        Timers.StartPeriodicTimer("tick", Tick.Instance, TimeSpan.Zero, context.Settings.HeartbeatInterval);
-    }
 
     protected override void OnReceive(object message)
     {
         switch (message)
         {
+            case BeginJoin:
+                _caller = Sender;
+                _reportAt = context.Elapsed + ReportInterval;
+                Timers.StartPeriodicTimer("tick", Tick.Instance, TimeSpan.Zero, context.Settings.HeartbeatInterval);
+                break;
             case Tick:
                 OnTick(context.Elapsed);
                 break;
@@ -50,7 +53,7 @@ internal sealed class JoinActor(MemberContext context, JoinAttempt attempt, Fact
         var step = attempt.Tick(now);
         if (step is not JoinStep.Ask ask)
         {
-            Context.Parent.Tell(step);
+            _caller.Tell(step);
             Context.Stop(Self);
             return;
         }

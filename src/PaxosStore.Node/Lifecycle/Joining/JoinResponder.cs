@@ -7,7 +7,7 @@ using PaxosStore.Node.Runtime;
 namespace PaxosStore.Node.Lifecycle.Joining;
 
 /// <summary>Answers joiners on behalf of a running member. <see cref="JoinPolicy"/> decides.</summary>
-internal sealed class JoinResponder(MemberContext context, ILogger log)
+internal sealed class JoinResponder(MemberContext context, ILogger log) : UntypedActor
 {
     // A joiner may replace a member only after this much silence. A live member sends a status request every second, so
     // it is not replaced because of one lost message.
@@ -16,10 +16,18 @@ internal sealed class JoinResponder(MemberContext context, ILogger log)
     private readonly TimeSpan _startedAt = context.Elapsed;
     private long _loggedVersion;
 
-    public void Answer(JoinRequest request, IActorRef sender)
+    protected override void OnReceive(object message)
+    {
+        if (message is JoinRequest request)
+        {
+            Answer(request);
+        }
+    }
+
+    private void Answer(JoinRequest request)
     {
         var policy = CreatePolicy();
-        sender.Tell(policy.Answer(request), ActorRefs.NoSender);
+        Sender.Tell(policy.Answer(request), ActorRefs.NoSender);
         if (policy.GetChange(request, MemberIdentity.CreateMemberId()) is not { } change)
         {
             return;

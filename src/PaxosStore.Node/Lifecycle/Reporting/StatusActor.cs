@@ -30,7 +30,7 @@ internal sealed class StatusActor(
     public ITimerScheduler Timers { get; set; } = null!;
 
     private IEnumerable<Member> Peers =>
-        context.Facts.Life.HasStarted ? context.Newest.Members.Where(member => member.Id != context.Self) : [];
+        context.Facts.HasStarted ? context.Newest.Members.Where(member => member.Id != context.Self) : [];
 
     /// <inheritdoc/>
     public void Dispose() => _stopped.Dispose();
@@ -69,7 +69,7 @@ internal sealed class StatusActor(
     /// </summary>
     private static (bool, bool, bool, MemberId?, Outage, DiskLevel, bool) GetUrgentPart(MemberFacts facts) =>
         (
-            facts.Life.HasStarted,
+            facts.HasStarted,
             facts.HasCaughtUp,
             facts.Acceptor.MayVote,
             facts.Leader,

@@ -1,8 +1,7 @@
 using System.Collections.Immutable;
 using PaxosStore.Consensus;
-using PaxosStore.Node.Disk.History;
+using PaxosStore.Node.Disk;
 using PaxosStore.Node.Disk.Storage;
-using PaxosStore.Node.Disk.Values;
 using PaxosStore.Node.Facade;
 using PaxosStore.Node.Facts;
 using PaxosStore.Node.Network.Tls;
@@ -15,16 +14,13 @@ namespace PaxosStore.Node.Lifecycle.Reporting;
 /// <param name="context">The member.</param>
 /// <param name="store">Its store.</param>
 /// <param name="disk">Its disk.</param>
-/// <param name="history">The writer of its history files.</param>
-/// <param name="values">The writer of its value files.</param>
+/// <param name="workers">The workers of its disk.</param>
 /// <param name="tls">The certificates of its peer port, or null.</param>
 internal sealed class StatusBuilder(
     MemberContext context,
     PaxosKvStore store,
     DiskSpace disk,
-    HistoryWorker history,
-    ValueWorker values,
-    RepairWorker repair,
+    DiskWorkers workers,
     PeerTls? tls
 ) : IStatusSource
 {
@@ -81,7 +77,7 @@ internal sealed class StatusBuilder(
         // Read the facts before the IDs. Startup sets the final IDs before HasStarted, so in this order a status never
         // shows a started member with provisional IDs.
         var facts = context.Facts;
-        var hasStarted = facts.Life.HasStarted;
+        var hasStarted = facts.HasStarted;
         var reasons = string.Join("; ", ((string?[])[facts.JoinProgress, BootstrapAdvice]).OfType<string>());
         return new MemberStatus
         {
@@ -138,24 +134,24 @@ internal sealed class StatusBuilder(
             BytesInUse = context.View.Charged.Bytes,
             FreeBytes = sample.Disk?.FreeBytes,
             MissingBytes =
-                facts.Life.HasStarted && sample.Disk is { } usage ? Math.Max(0, StoragePolicy.GetShortage(usage)) : 0,
+                facts.HasStarted && sample.Disk is { } usage ? Math.Max(0, StoragePolicy.GetShortage(usage)) : 0,
             Level = facts.Acceptor.DiskLevel,
             RefusesData = facts.RefusesData,
             IsDatabaseDown = facts.IsDatabaseDown,
             DatabaseRisk = facts.Database.Risk,
-            IsCopyingHistory = history.IsCopying,
-            RepairedValues = repair.Repairs,
+            IsCopyingHistory = workers.History.IsCopying,
+            RepairedValues = workers.Repair.Repairs,
             PendingRepairs = facts.PendingRepairs,
-            DamagedValues = repair.Unrepaired,
-            ValueDamage = repair.Damage,
+            DamagedValues = workers.Repair.Unrepaired,
+            ValueDamage = workers.Repair.Damage,
             LostFiles = facts.LostFiles,
             SnapshotError = facts.Learner.Snapshots.Error,
             CleanupError = facts.Learner.Snapshots.DeleteError
                 ?? facts.Learner.Snapshots.CopyError
                 ?? facts.Acceptor.DeleteError,
-            HistoryError = history.Error,
-            ShortHistory = history.Shortfall,
-            ValueError = values.Error,
+            HistoryError = workers.History.Error,
+            ShortHistory = workers.History.Shortfall,
+            ValueError = workers.Values.Error,
             Flushes = sample.Flushes,
         };
 

@@ -1,57 +1,31 @@
-using System.Diagnostics;
 using Akka.Actor;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
-using PaxosStore.Kv.History;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Snapshot;
-using PaxosStore.Node.Disk.History;
 using PaxosStore.Node.Disk.Journal;
 using PaxosStore.Node.Disk.Snapshots;
 using PaxosStore.Node.Disk.Storage;
-using PaxosStore.Node.Disk.Values;
 using PaxosStore.Node.Facts;
 using PaxosStore.Node.Lifecycle.Fencing;
 using PaxosStore.Node.Lifecycle.Joining;
 using PaxosStore.Node.Network.Wire;
-using PaxosStore.Node.Rules;
 using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Lifecycle.Startup;
 
-/// <summary>The loaded state from which the actors start.</summary>
-/// <param name="Roles">The roles, built from the journal and the snapshot.</param>
-/// <param name="State">The initial state machine, or null if it is empty.</param>
-/// <param name="Snapshot">The snapshot from which the state was loaded, or null.</param>
-internal sealed record StartupState(Roles Roles, KvStateMachine? State, SnapshotManifest? Snapshot)
-    : INoSerializationVerificationNeeded
-{
-    /// <summary>The size of the log that <see cref="State"/> has applied after the newest snapshot.</summary>
-    public long ReplayedBytes { get; init; }
-
-    /// <summary>The slot at which the journal began at the start.</summary>
-    public Slot JournalBase { get; } = Roles.Acceptor.Base;
-
-    /// <inheritdoc cref="JournalSummary.Oldest"/>
-    public Slot? OldestSlot { get; init; }
-
-    /// <inheritdoc cref="JournalSummary.LastWrite"/>
-    public long LastWrite { get; init; }
-}
+/// <summary>The result of <see cref="MemberStart.JoinAsync"/>, without which no start can commit.</summary>
+/// <param name="Step">The last step of the <see cref="JoinAttempt"/>, or null if the member needed none.</param>
+internal sealed record JoinResult(JoinStep? Step);
 
 /// <summary>
 /// Executes a <see cref="StartPlan"/>. Writing the identity file commits the plan. If the member crashes before that
 /// write, the next start makes the same decision. If it crashes afterward, the next start completes the plan.
 /// </summary>
 /// <remarks>
-/// A start has three stages, because the network needs the settings from the directory, and a new member needs the
-/// network to learn its identity:
-/// <list type="number">
-/// <item><see cref="Begin"/> reads the directory, and makes the plan or refuses. No actor runs yet.</item>
-/// <item>A member without a cluster runs the attempt from <see cref="CreateJoinAttempt"/> with its peers.</item>
-/// <item><see cref="RunAsync"/> commits the plan, and loads the state.</item>
-/// </list>
+/// <c>PaxosMember.Start</c> tells the whole start. Each stage needs the result of the one before it:
+/// <see cref="Survey"/>, <see cref="JoinAsync"/>, <see cref="CommitAsync"/> and <see cref="CommittedStart.Replay"/>.
 /// </remarks>
 internal sealed class MemberStart
 {
@@ -61,12 +35,10 @@ internal sealed class MemberStart
         + "cluster is lost, restore a backup (paxosctl offline restore --replace). Only for a new, empty cluster, run "
         + "'paxosctl init' and 'paxosctl deploy', or stop each initial member and run 'paxosctl offline bootstrap'";
 
-    private static readonly TimeSpan ProgressInterval = TimeSpan.FromSeconds(5);
-
     private readonly DataDirectory _directory;
     private readonly ILogger _log;
 
-    // Cleared by RunAsync, so that the journal's records and a replaced state do not stay in memory.
+    // Cleared by CommitAsync, so that the journal's records and a replaced state do not stay in memory.
     private (StartPlan Plan, DirectorySurvey Survey)? _pending;
 
     /// <summary>Reads the directory and creates the plan without modifying any file.</summary>
@@ -76,7 +48,7 @@ internal sealed class MemberStart
         _directory = directory;
         _log = log;
         var flags = GetFlags(settings);
-        var survey = Survey(flags, database);
+        var survey = ReadDirectory(flags, database);
         var outcome = StartDecision.Decide(survey.Facts, flags);
         if (outcome is StartRefusal refusal)
         {
@@ -130,7 +102,7 @@ internal sealed class MemberStart
 
     /// <summary>Makes the plan, and only then claims the directory, so that a refusal changes no file.</summary>
     /// <exception cref="MemberStartupException">The member cannot start. The message gives the remedy.</exception>
-    public static MemberStart Begin(
+    public static MemberStart Survey(
         MemberSettings settings,
         DataDirectory directory,
         ILogger log,
@@ -167,54 +139,34 @@ internal sealed class MemberStart
         }
     }
 
-    /// <summary>Returns the attempt that must end before <see cref="RunAsync"/>, or null if none is needed.</summary>
-    public JoinAttempt? CreateJoinAttempt()
+    /// <summary>Bootstraps or joins a cluster, unless one names the directory already.</summary>
+    /// <param name="runAttempt">Runs an attempt with the peers, and returns its last step.</param>
+    /// <exception cref="MemberStartupException">The member must not join. The message gives the remedy.</exception>
+    public async Task<JoinResult> JoinAsync(Func<JoinAttempt, Task<JoinStep>> runAttempt)
     {
-        if (_pending?.Plan is not { Joining: { } joining } plan)
-        {
-            return null;
-        }
-
-        var run = MemberIdentity.CreateRandomId();
-        var request = new JoinRequest(Settings.ClusterToken, Settings.Name, plan.PeerUrl, joining.DirectoryId, run)
-        {
-            BootstrapDigest = joining.BootstrapDigest,
-            AllowsChange = Settings.AutoJoin,
-            WantsToBeAdded = Settings.JoinUrls.Count > 0,
-        };
-        var named = Settings.InitialCluster.Values.Concat(Settings.JoinUrls).Select(MemberSettings.FormatUrl);
-        var peers = plan.Backup?.Request.RecoveredFrom is null ? named : [];
-        return new JoinAttempt(request, peers.Concat(plan.FormerPeers), Settings.Paxos)
-        {
-            ListenTime = Settings.ListenTime,
-            Restores = plan.Backup is not null,
-        };
+        var step = CreateJoinAttempt() is { } attempt ? await runAttempt(attempt).ConfigureAwait(false) : null;
+        return step is JoinStep.GiveUp refusal
+            ? throw new MemberStartupException(refusal.Reason)
+            : new JoinResult(step);
     }
 
-    /// <summary>Makes the plan durable and builds the roles.</summary>
+    /// <summary>Makes the plan durable, and publishes the member's final identity.</summary>
+    /// <param name="join">How the member has found its cluster.</param>
     /// <param name="context">The member.</param>
-    /// <param name="identity">Publishes the final identity.</param>
-    /// <param name="applier">Gets the members that the journal lists.</param>
+    /// <param name="identity">Publishes the identity.</param>
     /// <param name="system">The member's ActorSystem, which reads a journal in a database.</param>
-    /// <param name="joined">The last step of the member's <see cref="JoinAttempt"/>, or null if it needed none.</param>
     /// <param name="guard">Asks the members of a cluster that this one replaces.</param>
-    /// <param name="history">Gets the history that the replay compacts.</param>
-    /// <param name="values">Gets the large values of the replay.</param>
-    /// <param name="repair">Repairs the damaged values that the replay needs.</param>
     /// <param name="cancellation">Ends the start.</param>
-    public async Task<StartupState> RunAsync(
+    public async Task<CommittedStart> CommitAsync(
+        JoinResult join,
         MemberContext context,
         FactWriter<IdentityFacts> identity,
-        LogApplier applier,
         ActorSystem system,
-        JoinStep? joined,
         SplitBrainGuard guard,
-        HistoryThread? history,
-        ValueWorker? values,
-        RepairWorker? repair,
         CancellationToken cancellation
     )
     {
+        var joined = join.Step;
         var (plan, survey) = _pending ?? throw new InvalidOperationException("The member has started before.");
         _pending = null;
         using var backupFile = survey.BackupFile;
@@ -255,18 +207,30 @@ internal sealed class MemberStart
         DeleteMarkerFiles();
 
         identity.Publish(new IdentityFacts(plan.Identity.Owner, plan.Identity.Generation));
-        var startup = BuildRoles(plan, snapshots, source, context.Routes);
-        history?.Start(cancellation);
+        return new CommittedStart(context, system, plan, snapshots, source, Files, _log);
+    }
 
-        // Set up the routes to the peers and the repair before the replay. A replayed command may read a value that is
-        // damaged on this disk, and can go on only with a peer's copy.
-        applier.SetConfigurations(startup.Roles.Acceptor.Configurations);
-        repair?.Start(startup.State, OpenJournal(context, system, plan.Journal?.LastWrite ?? 0), cancellation);
-        values?.BeginReplay();
-        startup = Replay(startup, source, history?.Worker, cancellation);
-        values?.Start(cancellation);
-        repair?.EndReplay();
-        return startup;
+    private JoinAttempt? CreateJoinAttempt()
+    {
+        if (_pending?.Plan is not { Joining: { } joining } plan)
+        {
+            return null;
+        }
+
+        var run = MemberIdentity.CreateRandomId();
+        var request = new JoinRequest(Settings.ClusterToken, Settings.Name, plan.PeerUrl, joining.DirectoryId, run)
+        {
+            BootstrapDigest = joining.BootstrapDigest,
+            AllowsChange = Settings.AutoJoin,
+            WantsToBeAdded = Settings.JoinUrls.Count > 0,
+        };
+        var named = Settings.InitialCluster.Values.Concat(Settings.JoinUrls).Select(MemberSettings.FormatUrl);
+        var peers = plan.Backup?.Request.RecoveredFrom is null ? named : [];
+        return new JoinAttempt(request, peers.Concat(plan.FormerPeers), Settings.Paxos)
+        {
+            ListenTime = Settings.ListenTime,
+            Restores = plan.Backup is not null,
+        };
     }
 
     /// <summary>Adds the identity that a new member has got by bootstrapping or joining a cluster.</summary>
@@ -311,79 +275,6 @@ internal sealed class MemberStart
             DataFileNames.Bootstrap,
             DataFileNames.Joining
         );
-
-    /// <summary>Builds the roles from the journal and the snapshot, and redirects the routes to moved peers.</summary>
-    private StartupState BuildRoles(StartPlan plan, SnapshotSurvey snapshots, JournalSource source, Routes routes)
-    {
-        var start = plan.ToRolesStart(snapshots.LatestSnapshot?.Base) with
-        {
-            UsedRound = (long)(snapshots.State?.View.Term ?? 0),
-            Run = MemberIdentity.CreateRandomId(),
-            Seed = MemberIdentity.CreateRandomId(),
-        };
-        if (Settings.MembersMoved)
-        {
-            var log = new LogOutline(plan.Identity.Start, plan.Journal, start.Snapshot);
-            var published = (snapshots.State ?? new KvStateMachine()).View.Members;
-            routes.Moved = MovedMembers.Find(Settings.InitialCluster, plan.Identity, published, log, source);
-        }
-
-        return new StartupState(new Roles(start, Settings.Paxos), snapshots.State, snapshots.LatestSnapshot)
-        {
-            OldestSlot = plan.Journal?.Oldest,
-            LastWrite = plan.Journal?.LastWrite ?? 0,
-        };
-    }
-
-    /// <summary>Returns the reader of the running member's journal, which must not keep the survey in memory.</summary>
-    private Func<IEnumerable<JournalWrite>> OpenJournal(
-        MemberContext context,
-        ActorSystem system,
-        long writesAtStart
-    ) =>
-        () =>
-            Settings.Sql is null
-                ? JournalContents.SalvageFiles(DataDirectory.GetJournalPath(_directory.Path))
-                : JournalContents.ReadBackwards(
-                    JournalReader.Open(system, context.Identity),
-                    Math.Max(writesAtStart, context.Facts.Acceptor.LastWrite)
-                );
-
-    /// <summary>Applies the part of the log that is too long for the memory. The learner applies the rest.</summary>
-    private StartupState Replay(
-        StartupState startup,
-        JournalSource source,
-        IHistoryStore? history,
-        CancellationToken cancellation
-    )
-    {
-        var state = startup.State;
-        Files.Values.Appender.SetErasure(state?.View.Cluster.ErasedAtSlot ?? 0);
-        state?.Files = Files.Values.Appender;
-        Files.BeginReplay(startup.Snapshot);
-        state?.ResumeRestore();
-        var bytes = 0L;
-        var loggedAt = Stopwatch.GetTimestamp();
-        foreach (var chosen in startup.Roles.Replay(source).SelectMany(output => output.ValuesToApply))
-        {
-            cancellation.ThrowIfCancellationRequested();
-            state ??= new KvStateMachine { Files = Files.Values.Appender };
-            state.HistoryStore = history;
-            ApplyFailedException.TryApply(state, chosen.ToBatch());
-            bytes += chosen.Value.Size;
-            if (Stopwatch.GetElapsedTime(loggedAt) >= ProgressInterval)
-            {
-                loggedAt = Stopwatch.GetTimestamp();
-                _log.Replaying(chosen.Slot.Number, startup.Roles.Acceptor.Chosen.Number);
-            }
-        }
-
-        return startup with
-        {
-            State = state,
-            ReplayedBytes = bytes,
-        };
-    }
 
     private static StartFlags GetFlags(MemberSettings settings)
     {
@@ -549,7 +440,7 @@ internal sealed class MemberStart
         }
     }
 
-    private DirectorySurvey Survey(StartFlags flags, DatabaseSurvey? database)
+    private DirectorySurvey ReadDirectory(StartFlags flags, DatabaseSurvey? database)
     {
         try
         {

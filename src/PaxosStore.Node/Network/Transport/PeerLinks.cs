@@ -75,7 +75,7 @@ internal sealed class PeerLinks(MemberContext context, ILogger log) : IPeerLinks
         try
         {
             var message = PeerMessage.Decode(encoded);
-            context.Routes.Forward(message, GetReceiver(message.Message));
+            context.Routes.Receive(message, GetReceiver(message.Message));
         }
         catch (Exception e) when (e is InvalidProtocolBufferException or InvalidDataException)
         {

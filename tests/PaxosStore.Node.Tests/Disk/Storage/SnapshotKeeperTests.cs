@@ -24,10 +24,11 @@ public sealed class SnapshotKeeperTests : ISnapshotHost, IDisposable
 
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("paxosstore-keeper-");
     private readonly Queue<(Action Work, Action<Exception?> Then)> _background = [];
-    private readonly Roles _roles = new(
+    private readonly LearnerDriver _learner = new RecoveredRoles(
         new RolesStart(Self, LogBase.Initial(new([Self]))),
-        TestMember.Settings().Paxos
-    );
+        TestMember.Settings().Paxos,
+        new NoNews()
+    ).LearnerDriver;
     private readonly ValueFiles _values;
     private readonly KvStateMachine _state;
     private readonly SnapshotKeeper _keeper;
@@ -43,7 +44,7 @@ public sealed class SnapshotKeeperTests : ISnapshotHost, IDisposable
         _keeper = new SnapshotKeeper(
             this,
             new StoragePolicy(maxSlots: 1_000_000),
-            _roles,
+            _learner.Learner,
             _state,
             new SnapshotFiles(PathOf("snapshots"), _values, NullLogger.Instance),
             kept: null,
@@ -343,7 +344,7 @@ public sealed class SnapshotKeeperTests : ISnapshotHost, IDisposable
             [TestMember.Value(CommandCodec.Encode(7, slot.Number, slot.Number, command))],
             slot
         );
-        foreach (var chosen in _roles.Step(Role.Learner, Self, entries, new Instant(Now, 0)).ValuesToApply)
+        foreach (var chosen in _learner.Step(Self, entries, new Instant(Now, 0)).ValuesToApply)
         {
             _state.Apply(chosen.ToBatch());
         }
@@ -402,5 +403,12 @@ public sealed class SnapshotKeeperTests : ISnapshotHost, IDisposable
         public override IEnumerable<LargeValue>? PinnedValues => IsClosed ? null : _values;
 
         protected internal override void OnCancelled() => Assert.Fail("The account has no limit.");
+    }
+
+    private sealed class NoNews : IRoleFacts
+    {
+        public JournalStatus Journal => JournalStatus.Initial;
+
+        public bool IsRemoved => false;
     }
 }
