@@ -178,9 +178,9 @@ public sealed class PaxosMember : IAsyncDisposable
         File.Exists(Path.Combine(dataDirectory, DataDirectory.IdentityName));
 
     /// <summary>
-    /// Starts a member in five stages: survey, join, commit, replay, and the actors of the Paxos roles. Each stage needs
-    /// the result of the one before it. The caller gets the member after the first, because the others can wait for
-    /// peers or for a long journal. Meanwhile the member reports its status, and can be stopped.
+    /// Starts a member in five stages: survey, join, commit, replay, and the actors of the Paxos roles. Each stage
+    /// needs the result of the one before it. The caller gets the member after the first, because the others can wait
+    /// for peers or for a long journal. Meanwhile the member reports its status, and can be stopped.
     /// </summary>
     internal static PaxosMember Start(
         MemberSettings settings,

@@ -29,7 +29,7 @@ public class RoleFactsTests
         Assert.IsType<ProbeAnswer>(AnswerProbe());
     }
 
-    /// <summary>A virtual machine that is reverted with its memory gets a receipt that is ahead of its journal.</summary>
+    /// <summary>A virtual machine that is reverted with its memory gets such a receipt.</summary>
     [Fact]
     public void No_role_heeds_a_peer_whose_receipt_proves_the_journal_outdated()
     {

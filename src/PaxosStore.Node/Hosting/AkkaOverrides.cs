@@ -110,7 +110,7 @@ internal static class AkkaOverrides
         }
     }
 
-    private static IEnumerable<KeyValuePair<string, HoconValue>> GetEntries(Config config, string section) =>
+    private static Dictionary<string, HoconValue> GetEntries(Config config, string section) =>
         config.HasPath(section) && config.GetValue(section).IsObject()
             ? config.GetValue(section).GetObject().Items
             : [];

@@ -40,7 +40,7 @@ internal sealed class PaxosTrace(ILogger log, MemberSettings settings, MemberFac
             summary.Slots,
             summary.Note,
         ];
-        var line = string.Join(' ', words.OfType<string>());
+        var text = string.Join(' ', words.OfType<string>());
         KeyValuePair<string, object?>[] fields =
         [
             new("Sender", settings.Name),
@@ -51,7 +51,8 @@ internal sealed class PaxosTrace(ILogger log, MemberSettings settings, MemberFac
             new("Ballot", ballot),
             new("Slot", summary.Slot?.Number),
         ];
-        log.Log(LogLevel.Trace, Sent, new Line(line, fields), exception: null, static (state, _) => state.ToString());
+        var line = new Line(text, fields);
+        log.Log(LogLevel.Trace, Sent, line, exception: null, static (state, _) => state.ToString());
     }
 
     private Summary? Summarize(Message message) =>

@@ -113,7 +113,7 @@ internal sealed record Plan
 
     // The network, disks and clocks.
 
-    /// <summary>Gets the longest time until a role sees a fact of another role; see <see cref="DelayedFacts"/>.</summary>
+    /// <summary>Gets the longest time until a role sees a fact of another role.</summary>
     public long FactDelay { get; init; }
 
     public double Drop { get; init; }

@@ -6,7 +6,7 @@ using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Lifecycle.Joining;
 
-/// <summary>Begins the attempt of a <see cref="JoinActor"/>, which answers with its last <see cref="JoinStep"/>.</summary>
+/// <summary>Starts a <see cref="JoinActor"/>, which answers with its last <see cref="JoinStep"/>.</summary>
 internal sealed record BeginJoin : INoSerializationVerificationNeeded;
 
 /// <summary>Drives a <see cref="JoinAttempt"/>, reports its last step, and stops.</summary>
