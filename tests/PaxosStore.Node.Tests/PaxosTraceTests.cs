@@ -56,6 +56,21 @@ public sealed class PaxosTraceTests
     }
 
     [Fact]
+    public void A_watermark_that_the_heartbeats_repeat_has_one_line()
+    {
+        using var bench = new ActorBench();
+        var routes = CreateRoutes(bench);
+
+        foreach (var slot in (long[])[5, 5, 6, 6])
+        {
+            var watermark = new ChosenUpTo(new Ballot(2, bench.Member.Self), new Slot(slot));
+            routes.Send(new Outgoing(new MemberId(0xbeef), Role.Learner, watermark), Role.Proposer);
+        }
+
+        Assert.Equal(["5", "6"], _trace.Collector.GetSnapshot().Select(line => line.GetStructuredStateValue("Slot")));
+    }
+
+    [Fact]
     public void A_trace_that_is_off_allocates_nothing()
     {
         using var bench = new ActorBench();

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
 using PaxosStore.Node.Facts;
@@ -13,6 +14,8 @@ internal sealed class PaxosTrace(ILogger log, MemberSettings settings, MemberFac
 {
     private static readonly EventId Sent = new(280, "PaxosMessage");
 
+    private readonly ConcurrentDictionary<(Role? Sender, MemberId To), ChosenUpTo> _watermarks = new();
+
     /// <summary>Gets whether the log wants the lines. A host may change that while the member runs.</summary>
     public bool IsEnabled => log.IsEnabled(LogLevel.Trace);
 
@@ -21,7 +24,7 @@ internal sealed class PaxosTrace(ILogger log, MemberSettings settings, MemberFac
     /// <param name="outgoing">The message.</param>
     public void Write(Role? sender, Outgoing outgoing)
     {
-        if (Summarize(outgoing.Message) is not { } summary)
+        if (Summarize(outgoing.Message) is not { } summary || IsRepeatedWatermark(sender, outgoing))
         {
             return;
         }
@@ -53,6 +56,19 @@ internal sealed class PaxosTrace(ILogger log, MemberSettings settings, MemberFac
         ];
         var line = new Line(text, fields);
         log.Log(LogLevel.Trace, Sent, line, exception: null, static (state, _) => state.ToString());
+    }
+
+    /// <summary>A leader repeats its watermark with each heartbeat while a member lags or is down.</summary>
+    private bool IsRepeatedWatermark(Role? sender, Outgoing outgoing)
+    {
+        if (outgoing.Message is not ChosenUpTo watermark)
+        {
+            return false;
+        }
+
+        var previous = _watermarks.GetValueOrDefault((sender, outgoing.To));
+        _watermarks[(sender, outgoing.To)] = watermark;
+        return watermark == previous;
     }
 
     private Summary? Summarize(Message message) =>
