@@ -1,6 +1,7 @@
 using System.Data.Common;
 using Akka.Actor;
 using Microsoft.Extensions.Logging;
+using PaxosStore.Consensus;
 using PaxosStore.Node.Disk.Journal;
 using PaxosStore.Node.Disk.Storage;
 using PaxosStore.Node.Hosting;
@@ -51,25 +52,24 @@ internal sealed class DatabaseSurvey(
             return (new JournalContents(), []);
         }
 
-        for (var failures = 0; ; )
-        {
-            await WaitForLockAsync(owner).ConfigureAwait(false);
+        return await OutlastOutagesAsync(owner, ReadOnceAsync, stopping).ConfigureAwait(false);
 
+        async Task<(JournalContents, StoredJournal[])> ReadOnceAsync()
+        {
             // The member's ActorSystem depends on the startup decision, so read the database with a temporary one.
             using var system = AkkaConfig.StartLocal(settings, _database);
-            try
-            {
-                return await ReadAsync(system, owner).ConfigureAwait(false);
-            }
-            catch (MemberStartupException)
-            {
-                // An outage or a dropped connection may have interrupted the read. An error that stays is reported.
-                if (await _database.FindErrorAsync().ConfigureAwait(false) is null && ++failures == MaxFailedReads)
-                {
-                    throw;
-                }
-            }
+            return await ReadAsync(system, owner).ConfigureAwait(false);
         }
+    }
+
+    /// <summary>Returns the source of the replay. A read blocks while the database is away.</summary>
+    public JournalSource OpenJournal(ActorSystem system, MemberIdentity owner, CancellationToken cancellation)
+    {
+        var source = JournalReader.Open(system, owner);
+        return (first, last) =>
+            OutlastOutagesAsync(owner, () => Task.Run(() => source(first, last)), cancellation)
+                .GetAwaiter()
+                .GetResult();
     }
 
     private static MemberStartupException Unusable(DatabaseError error) =>
@@ -78,10 +78,34 @@ internal sealed class DatabaseSurvey(
                 + "then try again"
         );
 
-    private async Task WaitForLockAsync(MemberIdentity owner)
+    /// <summary>Repeats a read that an outage or a dropped connection interrupts. A lasting error is thrown.</summary>
+    private async Task<T> OutlastOutagesAsync<T>(
+        MemberIdentity owner,
+        Func<Task<T>> read,
+        CancellationToken cancellation
+    )
+    {
+        for (var failures = 0; ; )
+        {
+            await WaitForLockAsync(owner, cancellation).ConfigureAwait(false);
+            try
+            {
+                return await read().ConfigureAwait(false);
+            }
+            catch (MemberStartupException)
+            {
+                if (await _database.FindErrorAsync().ConfigureAwait(false) is null && ++failures == MaxFailedReads)
+                {
+                    throw;
+                }
+            }
+        }
+    }
+
+    private async Task WaitForLockAsync(MemberIdentity owner, CancellationToken cancellation)
     {
         DatabaseError? logged = null;
-        while (await TryLockAsync(owner).WaitAsync(stopping).ConfigureAwait(false) is { } error)
+        while (await TryLockAsync(owner).WaitAsync(cancellation).ConfigureAwait(false) is { } error)
         {
             if (!error.MayPass)
             {
@@ -94,7 +118,7 @@ internal sealed class DatabaseSurvey(
                 log.WaitingForDatabase(error.Reason);
             }
 
-            await Task.Delay(RetryDelay, stopping).ConfigureAwait(false);
+            await Task.Delay(RetryDelay, cancellation).ConfigureAwait(false);
         }
     }
 

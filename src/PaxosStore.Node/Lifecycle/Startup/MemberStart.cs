@@ -37,6 +37,7 @@ internal sealed class MemberStart
 
     private readonly DataDirectory _directory;
     private readonly ILogger _log;
+    private readonly DatabaseSurvey? _database;
 
     // Cleared by CommitAsync, so that the journal's records and a replaced state do not stay in memory.
     private (StartPlan Plan, DirectorySurvey Survey)? _pending;
@@ -47,8 +48,9 @@ internal sealed class MemberStart
     {
         _directory = directory;
         _log = log;
+        _database = database;
         var flags = GetFlags(settings);
-        var survey = ReadDirectory(flags, database);
+        var survey = ReadDirectory(flags);
         var outcome = StartDecision.Decide(survey.Facts, flags);
         if (outcome is StartRefusal refusal)
         {
@@ -181,9 +183,10 @@ internal sealed class MemberStart
         }
 
         var snapshots = survey.Snapshots;
-        var source = survey.Facts.Journal is { Segments.Count: 0, Owners: [var owner] }
-            ? JournalReader.Open(system, owner)
-            : JournalContents.OpenFiles(DataDirectory.GetJournalPath(_directory.Path));
+        var source =
+            _database is not null && survey.Facts.Journal is { Segments.Count: 0, Owners: [var owner] }
+                ? _database.OpenJournal(system, owner, cancellation)
+                : JournalContents.OpenFiles(DataDirectory.GetJournalPath(_directory.Path));
         Files.DeleteUnfinished();
         if (survey.Backup is { } backup)
         {
@@ -440,11 +443,11 @@ internal sealed class MemberStart
         }
     }
 
-    private DirectorySurvey ReadDirectory(StartFlags flags, DatabaseSurvey? database)
+    private DirectorySurvey ReadDirectory(StartFlags flags)
     {
         try
         {
-            return DirectorySurvey.Read(_directory, flags, database, _log);
+            return DirectorySurvey.Read(_directory, flags, _database, _log);
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {

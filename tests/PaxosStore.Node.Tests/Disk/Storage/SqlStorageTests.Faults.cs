@@ -3,6 +3,8 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Logging.Testing;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Node.Hosting;
+using PaxosStore.Node.Lifecycle.Startup;
 using PaxosStore.Node.Tests.Lifecycle.Startup;
 using PaxosStore.Sql;
 using PaxosStore.Testing.Processes;
@@ -218,6 +220,34 @@ public sealed partial class SqlStorageTests
 
         await using var member = await start.WaitAsync(MaxWait);
         await member.Ready.WaitAsync(MaxWait);
+    }
+
+    [SkippableFact]
+    [Trait("Suite", "Long")]
+    public async Task A_replay_waits_while_its_database_is_away()
+    {
+        await using var site = new Site(await DatabaseAsync(Postgres));
+        await site.FormAsync("a");
+        await site.Cluster.StopAsync("a");
+        var (settings, owner, log) = (Settings(site.Sql), site.ReadIdentity("a").Owner, new FakeLogger());
+        await using var writer = site.Sql.CreateWriter(settings.AkkaOverrides);
+        using var system = AkkaConfig.StartLocal(settings, site.Sql);
+        var survey = new DatabaseSurvey(settings, writer, log, CancellationToken.None);
+        var journal = survey.OpenJournal(system, owner, CancellationToken.None);
+        Assert.Equal(1, Assert.Single(await Task.Run(() => journal(1, 1))).Number);
+
+        await server.CrashAsync();
+        var read = Task.Run(() => journal(2, 2));
+        try
+        {
+            await UntilAsync(() => read.IsCompleted || log.Lines().Any(IsWaiting));
+        }
+        finally
+        {
+            await server.StartAsync();
+        }
+
+        Assert.Equal(2, Assert.Single(await read.WaitAsync(MaxWait)).Number);
     }
 
     [Fact]
