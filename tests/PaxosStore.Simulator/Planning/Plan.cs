@@ -116,6 +116,9 @@ internal sealed record Plan
 
     // The network, disks and clocks.
 
+    /// <summary>Gets the longest time until a role sees a fact of another role.</summary>
+    public long FactDelay { get; init; }
+
     public double Drop { get; init; }
 
     public double Duplicate { get; init; }
