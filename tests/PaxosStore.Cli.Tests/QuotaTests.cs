@@ -130,7 +130,13 @@ public sealed class QuotaTests : IAsyncLifetime
     public async Task The_applications_of_the_guide_fit_into_512_MB_and_a_hundred_small_ones_into_2_GB()
     {
         await LimitAsync(memoryMiB: 80);
-        string[] guide = ["/service/ 10MiB", "/prod/ 500MiB", "vault/ 100MiB --api consul", "/jobs 10MiB --api zookeeper"];
+        string[] guide =
+        [
+            "/service/ 10MiB",
+            "/prod/ 500MiB",
+            "vault/ 100MiB --api consul",
+            "/jobs 10MiB --api zookeeper",
+        ];
         foreach (var quota in guide)
         {
             (await CtlAsync($"quota set {quota}")).AssertSuccess();

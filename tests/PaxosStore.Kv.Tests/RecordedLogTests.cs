@@ -1,13 +1,13 @@
 using System.IO.Compression;
 using System.Security.Cryptography;
 using System.Text.Json;
-using PaxosStore.Simulator.FullSystem;
 using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Restore;
 using PaxosStore.Kv.Znodes;
+using PaxosStore.Simulator.FullSystem;
 using Repository = PaxosStore.Testing.Processes.Repository;
 
 namespace PaxosStore.Kv.Tests;
@@ -118,7 +118,10 @@ public class RecordedLogTests
         var store = new StateMachineHarness(log);
         store.Configure(quotaBytes: 1_200_000, Retention.Default);
         store.Run(new QuotaSetCommand(new(KeySpace.User, "a", "10.0.0.4", Footprint.InMemory(50_000))));
-        Assert.Equal(KvErrorCode.QuotaDoesNotFit, store.Try(new QuotaSetCommand(new(KeySpace.User, "z", "", Footprint.InMemory(800_000)))));
+        Assert.Equal(
+            KvErrorCode.QuotaDoesNotFit,
+            store.Try(new QuotaSetCommand(new(KeySpace.User, "z", "", Footprint.InMemory(800_000))))
+        );
         store.Run(From(3, new LeaseGrantCommand(100_000, 3_600)));
         Fill(KvErrorCode.QuotaExceeded, i => Put($"a{i}"));
         Fill(KvErrorCode.ShareExceeded, i => From(1, new LeaseGrantCommand(2 + i, 60)));

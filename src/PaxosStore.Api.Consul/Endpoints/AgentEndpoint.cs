@@ -103,7 +103,8 @@ internal sealed class AgentEndpoint(ConsulStore store, ClientNodes nodes, Consul
 
     private IEnumerable<AgentMember> DescribeAgents(ConsulCatalog catalog)
     {
-        foreach (var node in catalog.Records.Nodes.Select(node => node.Record))
+        var agents = catalog.Records.NodesWhere(node => AgentLease.Find(catalog.Records, node.Name) is not null);
+        foreach (var node in agents.Select(node => node.Record))
         {
             if (!catalog.Servers.ContainsKey(node.Name) && AgentLease.Find(catalog.Records, node.Name) is { } lease)
             {

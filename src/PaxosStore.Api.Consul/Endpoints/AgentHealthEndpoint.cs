@@ -54,10 +54,7 @@ internal sealed class AgentHealthEndpoint(ClientNodes nodes) : IConsulEndpoint
         }
 
         var node = await nodes.OpenAsync(call);
-        var instances = node
-            .ServicesNamed(name)
-            .Select(service => Describe(node, service))
-            .ToArray();
+        var instances = node.ServicesNamed(name).Select(service => Describe(node, service)).ToArray();
         await WriteAsync(call, instances.Max(instance => (AggregatedStatus?)instance.AggregatedStatus), instances);
     }
 

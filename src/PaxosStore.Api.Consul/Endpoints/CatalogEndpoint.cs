@@ -79,7 +79,10 @@ internal sealed class CatalogEndpoint(ConsulStore store, ClientNodes nodes, Cons
         var filter = call.Filter<ServiceInstance>();
         var isFiltered = call.Has("node-meta") || call.Has("filter");
         return store.QueryAsync(call, CatalogTopic.Services, catalog =>
-            MergeTags(catalog, catalog.ScannedServices.Where(service => !isFiltered || IsSelected(catalog, catalog.Describe(service))))
+            MergeTags(
+                catalog,
+                catalog.ScannedServices.Where(service => !isFiltered || IsSelected(catalog, catalog.Describe(service)))
+            )
         );
 
         // A filter must not reveal the data of a node that the caller may not read.
@@ -90,7 +93,10 @@ internal sealed class CatalogEndpoint(ConsulStore store, ClientNodes nodes, Cons
     }
 
     /// <summary>Keeps each tag once, so that the read needs memory for its reply, and not for all instances.</summary>
-    private static Dictionary<string, string[]> MergeTags(ConsulCatalog catalog, IEnumerable<Recorded<CatalogService>> instances)
+    private static Dictionary<string, string[]> MergeTags(
+        ConsulCatalog catalog,
+        IEnumerable<Recorded<CatalogService>> instances
+    )
     {
         var services = new SortedDictionary<string, OrderedDictionary<string, bool>>(StringComparer.Ordinal);
         foreach (var instance in instances.Select(instance => instance.Record))

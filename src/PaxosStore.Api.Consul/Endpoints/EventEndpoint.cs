@@ -46,7 +46,6 @@ internal sealed class EventEndpoint(ConsulStore store, ClientNodes nodes) : ICon
     {
         var name = call.Parameter("name");
         var node = nodes.Find(catalog, call).Name;
-        var services = catalog.Records.ServicesOf(node).Select(service => service.Record).ToList();
         var incarnation = store.View.Cluster.Incarnation;
         var verdicts = new Dictionary<(string, string, string), bool>();
         var events = catalog
@@ -70,19 +69,19 @@ internal sealed class EventEndpoint(ConsulStore store, ClientNodes nodes) : ICon
             var filters = (fired.NodeFilter, fired.ServiceFilter, fired.TagFilter);
             if (!verdicts.TryGetValue(filters, out var verdict))
             {
-                verdicts[filters] = verdict = Targets(fired, node, services, call.Account);
+                verdicts[filters] = verdict = Targets(fired, node, catalog.Records, call.Account);
             }
 
             return verdict;
         }
     }
 
-    private static bool Targets(UserEvent fired, string node, List<CatalogService> services, RequestAccount account)
+    private static bool Targets(UserEvent fired, string node, CatalogView records, RequestAccount account)
     {
         using var nodeFilter = Compile(fired.NodeFilter, account);
         using var serviceFilter = Compile(fired.ServiceFilter, account);
         using var tagFilter = Compile(fired.TagFilter, account);
-        return nodeFilter?.IsMatch(node) != false && (serviceFilter is null || services.Exists(IsTargeted));
+        return nodeFilter?.IsMatch(node) != false && (serviceFilter is null || records.ServicesWhere(node, IsTargeted).Any());
 
         bool IsTargeted(CatalogService service) =>
             serviceFilter.IsMatch(service.Name) && (tagFilter is null || service.Tags.Any(tagFilter.IsMatch));

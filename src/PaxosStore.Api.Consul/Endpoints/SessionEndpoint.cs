@@ -80,8 +80,11 @@ internal sealed class SessionEndpoint(ConsulStore store, ClientNodes nodes, Cons
 
     private Task ListAsync(ConsulCall call, string? node) =>
         store.QueryAsync(call, CatalogTopic.Sessions, catalog =>
-            catalog.Records.SessionsWhere(session =>
-                (node is null || ConsulNames.AreEqual(session.Node, node)) && catalog.CanRead(AclResource.Session, session.Node))
+            catalog
+                .Records.SessionsWhere(session =>
+                    (node is null || ConsulNames.AreEqual(session.Node, node))
+                    && catalog.CanRead(AclResource.Session, session.Node)
+                )
                 .Select(SessionInfo.From)
                 .ToArray()
         );

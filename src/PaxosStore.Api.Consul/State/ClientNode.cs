@@ -19,7 +19,9 @@ internal sealed class ClientNode(CatalogNode node, ConsulCatalog catalog, Func<K
         catalog.Records.ServicesWhere(Name, catalog.CanRead).Select(service => service.Record);
 
     internal IEnumerable<CatalogService> ServicesNamed(string name) =>
-        catalog.Records.ServicesWhere(Name, service => service.Name == name && catalog.CanRead(service)).Select(service => service.Record);
+        catalog
+            .Records.ServicesWhere(Name, service => service.Name == name && catalog.CanRead(service))
+            .Select(service => service.Record);
 
     /// <summary>The checks of the node and its services. An agent shows them without indexes.</summary>
     internal IEnumerable<HealthCheck> Checks =>

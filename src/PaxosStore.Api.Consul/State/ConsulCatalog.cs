@@ -82,7 +82,9 @@ internal sealed class ConsulCatalog(CallerView state, IEnumerable<MemberInfo> me
     internal bool CanRead(CatalogService service) => CanRead(AclResource.Service, service.Name);
 
     internal bool CanRead(CatalogCheck check) =>
-        check.ServiceId.Length > 0 ? CanRead(AclResource.Service, check.ServiceName) : CanRead(AclResource.Node, check.Node);
+        check.ServiceId.Length > 0
+            ? CanRead(AclResource.Service, check.ServiceName)
+            : CanRead(AclResource.Node, check.Node);
 
     /// <exception cref="KvException">The caller lacks the permission.</exception>
     internal void Demand(AclResource resource, string name = "", Access access = Access.Read) =>
@@ -148,7 +150,12 @@ internal sealed class ConsulCatalog(CallerView state, IEnumerable<MemberInfo> me
 
     /// <summary>Returns the checks of a node and of its services.</summary>
     internal IEnumerable<Recorded<CatalogCheck>> ChecksOf(Recorded<CatalogNode> node) =>
-        WithSerfHealth(node, Records.ChecksWhere(node.Record.Name, CanRead).Concat(ServerChecks(node.Record.Name).Where(check => CanRead(check.Record))));
+        WithSerfHealth(
+            node,
+            Records
+                .ChecksWhere(node.Record.Name, CanRead)
+                .Concat(ServerChecks(node.Record.Name).Where(check => CanRead(check.Record)))
+        );
 
     internal NodeInfo Describe(Recorded<CatalogNode> node) => NodeInfo.From(node, datacenter);
 

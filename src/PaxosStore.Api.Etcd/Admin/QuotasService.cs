@@ -26,7 +26,9 @@ internal sealed class QuotasService(IKvStore store) : Quotas.QuotasBase
         }
         catch (KvException e) when (e.Code == KvErrorCode.QuotaDoesNotFit)
         {
-            throw new RpcException(new Status(StatusCode.FailedPrecondition, ExplainMisfit(limit, store.View.Division)));
+            throw new RpcException(
+                new Status(StatusCode.FailedPrecondition, ExplainMisfit(limit, store.View.Division))
+            );
         }
     }
 
@@ -42,7 +44,8 @@ internal sealed class QuotasService(IKvStore store) : Quotas.QuotasBase
         + "the leases of a new one. Choose a smaller size or --memory, lower another quota, or raise "
         + "--quota-backend-bytes and the memory limit on every member";
 
-    private static string Show(Footprint size) => $"{Units.Size(size.Bytes)} ({Units.Size(size.MemoryBytes)} in memory)";
+    private static string Show(Footprint size) =>
+        $"{Units.Size(size.Bytes)} ({Units.Size(size.MemoryBytes)} in memory)";
 
     private static QuotaList Describe(KvView view) =>
         new()

@@ -67,7 +67,9 @@ internal static class QuotaCommands
         // Small values stay in memory, of which the store has far less than of disk. A quota gets the same part of
         // both, so quotas that fit the one fit the other. Small applications mostly have small values, and znodes are
         // all in memory. A change of the quota keeps a higher limit that an operator has set.
-        var share = (long)((Int128)Math.Min(bytes, store.StoreLimitBytes) * store.StoreMemoryLimitBytes / store.StoreLimitBytes);
+        var share = (long)(
+            (Int128)Math.Min(bytes, store.StoreLimitBytes) * store.StoreMemoryLimitBytes / store.StoreLimitBytes
+        );
         var usual = space == KeySpace.Znodes ? bytes : Math.Max(share, MinDefaultMemoryBytes);
         var memory = Math.Max(usual, old?.Limit.MemoryBytes ?? 0);
         var limit = new Footprint(bytes, context.Get(Memory) ?? Math.Min(bytes, memory));

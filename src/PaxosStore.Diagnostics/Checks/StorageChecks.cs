@@ -300,7 +300,13 @@ internal static class StorageChecks
 
         var rest = cluster
             .Observations.SelectMany(seen => seen.NearLimits ?? [])
-            .FirstOrDefault(part => part.Kind is LimitKind.RestBytes or LimitKind.RestMemory or LimitKind.ReservedBytes or LimitKind.ReservedMemory);
+            .FirstOrDefault(part =>
+                part.Kind
+                    is LimitKind.RestBytes
+                        or LimitKind.RestMemory
+                        or LimitKind.ReservedBytes
+                        or LimitKind.ReservedMemory
+            );
         if (alarm.Kind == AlarmKind.NoSpace && rest is not null)
         {
             return AdviseOnLimit(rest) with { Message = $"{NoSpace} outside the quotas" };

@@ -249,8 +249,8 @@ public sealed record CheckStatusCommand(string Node, string CheckId, CheckStatus
             return new RefusedResult(quota.Error);
         }
 
-        // This command is exempt from the quota, so ever-changing outputs could grow a full store without limit. In such
-        // a store, the check keeps its old output, and a renewal only restarts its TTL.
+        // This command is exempt from the quota, so ever-changing outputs could grow a full store without limit. In
+        // such a store, the check keeps its old output, and a renewal only restarts its TTL.
         var output = quota.AllowsCheckOutput ? Output : check.Output;
         edit.Put(check with { Status = Status, Output = output });
         return new DoneResult();

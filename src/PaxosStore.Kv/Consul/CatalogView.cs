@@ -234,7 +234,7 @@ public sealed class CatalogView(KvView view)
     public IEnumerable<Recorded<PreparedQuery>> QueriesWhere(Func<PreparedQuery, bool> selects) =>
         Where(CatalogKeys.Of(CatalogKeys.Queries), PreparedQuery.Read, selects);
 
-    /// <summary>Enumerates all services for a reader that keeps none, and calls <see cref="Keep"/> for a part.</summary>
+    /// <summary>Enumerates all services for a reader that keeps only what it passes to <see cref="Keep"/>.</summary>
     public IEnumerable<Recorded<CatalogService>> ScanServices() =>
         view.Under(CatalogKeys.Of(CatalogKeys.Services))
             .Select(version => Of(version, CatalogService.Read, keeps: static _ => false, out _));
@@ -387,7 +387,8 @@ public sealed class CatalogView(KvView view)
         }
     }
 
-    private Recorded<T> Of<T>(KeyVersion version, ByteReader.Item<T> read) => Of(version, read, static _ => true, out _);
+    private Recorded<T> Of<T>(KeyVersion version, ByteReader.Item<T> read) =>
+        Of(version, read, static _ => true, out _);
 
     private Recorded<T> Of<T>(KeyVersion version, ByteReader.Item<T> read, Func<T, bool> keeps, out bool isKept)
     {

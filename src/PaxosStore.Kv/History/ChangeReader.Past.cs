@@ -127,7 +127,10 @@ public sealed partial class ChangeReader
                 view.Reader.Budget?.Charge(IReadBudget.RecordBytes, 0);
             }
 
-            if (past.Key.Length >= ThinnedBlock.MaxKeyBytes && endedStarts.Contains(past.Key.Span[..ThinnedBlock.MaxKeyBytes]))
+            if (
+                past.Key.Length >= ThinnedBlock.MaxKeyBytes
+                && endedStarts.Contains(past.Key.Span[..ThinnedBlock.MaxKeyBytes])
+            )
             {
                 continue;
             }
@@ -201,7 +204,9 @@ public sealed partial class ChangeReader
             }
             else
             {
-                Files.ReadEvents(block, revisions, (_, _) => true).ForEach(past => search.Add(past.Revision, past.UnixMs));
+                Files
+                    .ReadEvents(block, revisions, (_, _) => true)
+                    .ForEach(past => search.Add(past.Revision, past.UnixMs));
             }
         }
     }

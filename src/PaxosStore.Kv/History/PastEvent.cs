@@ -37,8 +37,7 @@ internal struct PastEvent
     public readonly bool HasReplacedVersionAt(long revision) => HasReplaced && _modRevision <= revision;
 
     /// <summary>Returns whether a block lacks the value that this event of it has replaced.</summary>
-    public readonly bool HasLostValue(HistoryBlock block) =>
-        HasLostKey || (_valueLength > 0 && IsThinnedIn(block));
+    public readonly bool HasLostValue(HistoryBlock block) => HasLostKey || (_valueLength > 0 && IsThinnedIn(block));
 
     /// <summary>Returns whether a block was thinned at the cost of this event's author.</summary>
     public readonly bool IsThinnedIn(HistoryBlock block) =>
@@ -109,7 +108,11 @@ internal struct PastEvent
                 last.ReadReplaced(ref reader);
             }
 
-            if (last.Revision > revisions.After && last.Revision <= revisions.Through && selects(last.Key.Span, last.HasLostKey))
+            if (
+                last.Revision > revisions.After
+                && last.Revision <= revisions.Through
+                && selects(last.Key.Span, last.HasLostKey)
+            )
             {
                 // Decoding an author allocates, so only a selected event gets one.
                 last.Author ??= (flags & 8) != 0 ? ByteCodec.Decode(author, Author.Read) : null;

@@ -31,7 +31,15 @@ public sealed class ThinnedBlock(HistoryBlock whole)
         {
             var key = (LosesKey(past) ? past.Key[..MaxKeyBytes] : past.Key).ToArray();
             var replaced = past.HasReplaced ? past.ToReplaced(key, values) : null;
-            var next = new CompactedEvent(key, past.Revision, past.UnixMs, past.IsDelete, past.IsHeartbeat, replaced, past.Author)
+            var next = new CompactedEvent(
+                key,
+                past.Revision,
+                past.UnixMs,
+                past.IsDelete,
+                past.IsHeartbeat,
+                replaced,
+                past.Author
+            )
             {
                 HasLostKey = past.HasLostKey || LosesKey(past),
             };

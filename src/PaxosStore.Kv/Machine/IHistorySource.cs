@@ -99,7 +99,7 @@ public readonly record struct BlockSummary(
         Keys.Contains(range.Start.Span) || (!range.IsSingle && range.Contains(Keys.Start.Span));
 }
 
-/// <summary>The author whose replaced values and long keys take the most bytes in a <see cref="HistoryBlock"/>.</summary>
+/// <summary>The author whose replaced values and long keys take the most of a <see cref="HistoryBlock"/>.</summary>
 /// <param name="Name">The user, or the address of a client without a name.</param>
 /// <param name="Bytes">The size of the values that its changes have replaced, and of the ends of its long keys.</param>
 /// <param name="IsAlone">Whether it has made all changes of the block.</param>

@@ -86,7 +86,7 @@ public abstract record KvCommand
     /// </summary>
     internal virtual IEnumerable<ValueComparison> FindValueComparisons(ApiSettings apis) => [];
 
-    /// <summary>Returns whether all that the running command has created ends with a short lease or a session.</summary>
+    /// <summary>Returns whether all that the command has just created ends with a short lease or a session.</summary>
     internal virtual bool IsShortLived(KvState state) =>
         state.Store.FindCreated().All(key => state.Store.Leases.IsShort(key.Lease));
 

@@ -269,7 +269,8 @@ internal readonly struct Quota(KvState state)
 
     /// <summary>Returns whether a command may keep a growth, after which a limit has so much free space.</summary>
     private bool Admits(KvCommand command, Footprint growth, Footprint free, Footprint ignored) =>
-        growth.Fits(free) || (growth.Fits(Footprint.Min(free + ignored, default) + Reserve) && MayUseReserve(command, growth));
+        growth.Fits(free)
+        || (growth.Fits(Footprint.Min(free + ignored, default) + Reserve) && MayUseReserve(command, growth));
 
     /// <summary>
     /// Returns whether a command is a small write on a short lease, or a small change of existing keys. Elections are

@@ -127,7 +127,9 @@ internal sealed class KeyLeases(Action<byte[], long> onSurcharge)
 
     /// <summary>Returns whether the ID refers to a session, a timer, or a client lease of a few minutes.</summary>
     public bool IsShort(long id) =>
-        Table.GetValueOrDefault(id) is { Ending: not LeaseEnding.Delete } or { TtlSeconds: <= Costs.MaxShortTtlSeconds };
+        Table.GetValueOrDefault(id)
+            is { Ending: not LeaseEnding.Delete }
+                or { TtlSeconds: <= Costs.MaxShortTtlSeconds };
 
     public void Grant(long id, long ttlSeconds, TimeSpan now, bool endsWithKeys = false) =>
         Restore(

@@ -138,6 +138,27 @@ public sealed class HealthTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_full_rest_and_quotas_that_no_longer_fit_are_problems_with_a_way_out()
+    {
+        _api.Store.QuotaBytes = 8 << 20;
+        await _api.Client.Quotas.SetAsync(new() { Prefix = "app/", LimitBytes = 6 << 20, MemoryLimitBytes = 1 << 20 });
+        await _api.Client.PutAsync("1", new string('x', 800_000));
+        await _api.Client.PutAsync("2", new string('x', 800_000));
+        await Assert.ThrowsAsync<RpcException>(() => _api.Client.PutAsync("3", new string('x', 800_000)));
+
+        Assert.Equal(
+            "the data without a quota takes 1.5 MiB of the 1.9 MiB that the quotas leave",
+            await GetSpaceProblemAsync(withNames: false)
+        );
+        var alarm = Assert.Single((await AskAsync()).Problems, found => found.Check == "alarms");
+        Assert.EndsWith("outside the quotas", alarm.Message, StringComparison.Ordinal);
+
+        _api.Store.QuotaBytes = 4 << 20;
+        var misfit = Assert.Single((await AskAsync()).Problems, found => found.Check == "space");
+        Assert.StartsWith("Lower the quotas by 3.7 MiB with 'paxosctl quota set'", misfit.Advice, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task A_client_that_leaks_leases_is_a_problem_before_it_is_refused()
     {
         _api.Store.QuotaBytes = 1 << 20;

@@ -15,6 +15,7 @@ using PaxosStore.Api.Tests.Consul;
 using PaxosStore.Api.ZooKeeper;
 using PaxosStore.Diagnostics;
 using PaxosStore.Formats.ZooKeeper;
+using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
@@ -227,6 +228,23 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
         Assert.InRange(Memory.HeldBytes, 30 * MiB, Memory.CapacityBytes);
         socket.Abort();
         await WaitUntilReleasedAsync();
+    }
+
+    [Fact]
+    public async Task The_large_services_of_one_application_do_not_block_the_lists_of_the_others()
+    {
+        await Consul.OkAsync("""PUT agent/service/register {"Name":"web"}""");
+        var web = new CatalogView(_consul.Store.View).Services.Single().Record;
+        var node = new CatalogView(_consul.Store.View).Node(web.Node)!.Record;
+        for (var i = 0; i < 60; i++)
+        {
+            var large = web with { Id = $"{i}", Name = "large", Tags = [.. Enumerable.Repeat("a", 20_000)] };
+            await _consul.Store.ExecuteAsync(new CatalogRegisterCommand(node, true, large, [], true, false), default);
+        }
+
+        using var http = new HttpClient { BaseAddress = _consul.Address };
+        Assert.Contains("\"large\":[\"a\"]", await http.GetStringAsync("/v1/catalog/services"), StringComparison.Ordinal);
+        Assert.Contains("passing", await http.GetStringAsync("/v1/agent/health/service/name/web"), StringComparison.Ordinal);
     }
 
     [Fact]

@@ -95,9 +95,15 @@ public sealed class SharingTests
         Assert.Equal(NoSpace, _store.RunUntilRefused(i => Put($"k{i}", 0, lease: 1)));
         _store = _store.On(Bytes.Restore(Bytes.Snapshot(_store.View)));
 
-        Accept(Put("consul/shop/data", 50_000), new WriteCommand(new PutOp(Bytes.Of("consul/shop/t"), default) { TtlSeconds = 3_600 }));
+        Accept(
+            Put("consul/shop/data", 50_000),
+            new WriteCommand(new PutOp(Bytes.Of("consul/shop/t"), default) { TtlSeconds = 3_600 })
+        );
         Accept([.. Enumerable.Repeat(new LeaseGrantCommand(0, 3_600) { Caller = shop }, 256)]);
-        var create = new SessionCreateCommand(CreateSession.Session, ExtremeCommandTests.RegisterNode.Node) { Caller = shop with { User = "token" } };
+        var create = new SessionCreateCommand(CreateSession.Session, ExtremeCommandTests.RegisterNode.Node)
+        {
+            Caller = shop with { User = "token" },
+        };
         var session = Assert.IsType<SessionResult>(_store.Run(create)).Session.Id;
         Accept(new ConsulTxnCommand([new ConsulKvOp(ConsulVerb.Lock, Bytes.Of("shop/lock")) { Session = session }]));
         Accept([.. Enumerable.Repeat(create, 15)]);
@@ -140,7 +146,9 @@ public sealed class SharingTests
         var image = RestoreTests.ImageOf(_store, 1);
         _store = isRestored ? new StateMachineHarness() : _store;
         _store.Configure(MiB, Retention.Default);
-        Accept(isRestored ? [new RestoreBeginCommand(image.Offer), .. image.Pieces(), new RestoreCommitCommand(1)] : []);
+        Accept(
+            isRestored ? [new RestoreBeginCommand(image.Offer), .. image.Pieces(), new RestoreCommitCommand(1)] : []
+        );
 
         Assert.True(_store.View.IsOvercommitted);
         Assert.Equal((1, 2), (_store.Get("a/1").Count, _store.View.MeasureQuotas().Count));

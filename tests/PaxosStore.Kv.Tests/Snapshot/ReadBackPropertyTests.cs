@@ -1,4 +1,3 @@
-using PaxosStore.Simulator.FullSystem;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.History;
@@ -9,6 +8,7 @@ using PaxosStore.Kv.Restore;
 using PaxosStore.Kv.Snapshot;
 using PaxosStore.Kv.Users;
 using PaxosStore.Kv.Znodes;
+using PaxosStore.Simulator.FullSystem;
 
 namespace PaxosStore.Kv.Tests;
 

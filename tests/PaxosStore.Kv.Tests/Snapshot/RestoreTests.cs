@@ -1,5 +1,4 @@
 using System.Security.Cryptography;
-using PaxosStore.Simulator.FullSystem;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Keys;
@@ -9,6 +8,7 @@ using PaxosStore.Kv.Restore;
 using PaxosStore.Kv.Users;
 using PaxosStore.Kv.Watch;
 using PaxosStore.Kv.Znodes;
+using PaxosStore.Simulator.FullSystem;
 
 namespace PaxosStore.Kv.Tests;
 

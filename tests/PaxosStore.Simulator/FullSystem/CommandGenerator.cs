@@ -215,7 +215,11 @@ internal sealed class CommandGenerator
     private RevertStep ForZnode(RevertStep step)
     {
         var path = Pick(Paths);
-        return step with { Name = Encoding.UTF8.GetBytes(path), SeenRevision = View.Find(ZnodeKeys.Node(path))?.ModRevision ?? 0 };
+        return step with
+        {
+            Name = Encoding.UTF8.GetBytes(path),
+            SeenRevision = View.Find(ZnodeKeys.Node(path))?.ModRevision ?? 0,
+        };
     }
 
     private ZnodeSession SessionOf(long id) => new(id, Find(ZnodeKeys.Session(id))?.ModRevision ?? 0);

@@ -82,7 +82,10 @@ internal sealed class NeighbourRun(ulong seed, Defects defects, Trace trace) : I
         result
             is RefusedResult
             {
-                Code: KvErrorCode.NoSpace or KvErrorCode.NoMemory or KvErrorCode.QuotaExceeded or KvErrorCode.ShareExceeded,
+                Code: KvErrorCode.NoSpace
+                    or KvErrorCode.NoMemory
+                    or KvErrorCode.QuotaExceeded
+                    or KvErrorCode.ShareExceeded,
             };
 
     private static ReadOnlyMemory<byte> Bytes(string text) => Encoding.UTF8.GetBytes(text);
@@ -149,7 +152,14 @@ internal sealed class NeighbourRun(ulong seed, Defects defects, Trace trace) : I
         var lease = (Send(Hostile, new LeaseGrantCommand(0, Plan.Pick(_random, 60, 3_600))) as LeaseGrantResult)?.Id;
         var session = CreateSession(Hostile, "a");
         var connection = Connect(Hostile);
-        var check = new CatalogCheck("a", "", "", Status: CheckStatus.Passing, Notes: padding, Ttl: TimeSpan.FromSeconds(2));
+        var check = new CatalogCheck(
+            "a",
+            "",
+            "",
+            Status: CheckStatus.Passing,
+            Notes: padding,
+            Ttl: TimeSpan.FromSeconds(2)
+        );
         Func<string, KvCommand> next = _random.Below(12) switch
         {
             0 => name => Put(top + name, bytes),
@@ -158,15 +168,23 @@ internal sealed class NeighbourRun(ulong seed, Defects defects, Trace trace) : I
             3 => name => Put(top + name + padding, 0, ttl: 60),
             4 => name => Lock(top + name + padding, 0, session),
             5 => name => new CatalogRegisterCommand(Node("a"), true, null, [check with { Id = name }], false, false),
-            6 => name => new SessionCreateCommand(new(0, padding, name, default, false, "", default, [], []), Node(name)),
+            6 => name => new SessionCreateCommand(
+                new(0, padding, name, default, false, "", default, [], []),
+                Node(name)
+            ),
             7 => _ => new LeaseGrantCommand(0, 600),
-            8 => _ => new ZnodeConnectCommand(++_lastId, default, 60_000) { Owner = $"host{_lastId % 4}", IsUnadmitted = true },
+            8 => _ => new ZnodeConnectCommand(++_lastId, default, 60_000)
+            {
+                Owner = $"host{_lastId % 4}",
+                IsUnadmitted = true,
+            },
             9 => name => Znodes(Create($"/{top}/{name}", bytes, CreateMode.Ephemeral)),
             10 => name => Znodes(Create($"/{top}/{name}", bytes, CreateMode.Ttl)),
-            _ => name => Znodes(
-                Create($"/{top}/{name}", bytes / 8, CreateMode.Container),
-                Create($"/{top}/{name}/e", 0, CreateMode.Ephemeral)
-            ),
+            _ => name =>
+                Znodes(
+                    Create($"/{top}/{name}", bytes / 8, CreateMode.Container),
+                    Create($"/{top}/{name}/e", 0, CreateMode.Ephemeral)
+                ),
         };
         for (var i = 0; i < MaxFloodCount; i++)
         {
@@ -187,7 +205,7 @@ internal sealed class NeighbourRun(ulong seed, Defects defects, Trace trace) : I
         ZnodeWriteCommand Znodes(params ImmutableArray<ZnodeOp> ops) => new(connection, [], ops);
     }
 
-    /// <summary>Sends commands of any type with any fields. The store denies those that need an administrator.</summary>
+    /// <summary>Sends commands of any type with any fields. The store denies those that need root.</summary>
     private void SendAnything(CommandGenerator generator)
     {
         for (var i = 0; i < 20; i++)
@@ -232,7 +250,12 @@ internal sealed class NeighbourRun(ulong seed, Defects defects, Trace trace) : I
         _modestLeases.RemoveAll(id => !View.Leases.ContainsKey(id));
         if (_modestLeases is [var oldest, ..] && _modestLeases.Count == 16)
         {
-            Send(null, ZnodeSession.Find(View, oldest) is { } held ? new ZnodeCloseCommand(held) : new SessionDestroyCommand(oldest));
+            Send(
+                null,
+                ZnodeSession.Find(View, oldest) is { } held
+                    ? new ZnodeCloseCommand(held)
+                    : new SessionDestroyCommand(oldest)
+            );
         }
     }
 
@@ -244,7 +267,10 @@ internal sealed class NeighbourRun(ulong seed, Defects defects, Trace trace) : I
     }
 
     private ZnodeSession Connect(string user) =>
-        (Elect(user, new ZnodeConnectCommand(++_lastId, default, 60_000) { Owner = user }) as ZnodeConnectResult)?.Session ?? default;
+        (
+            Elect(user, new ZnodeConnectCommand(++_lastId, default, 60_000) { Owner = user }) as ZnodeConnectResult
+        )?.Session
+        ?? default;
 
     /// <summary>Opens a lease or a session, which the modest application must always get.</summary>
     private KvResult Elect(string user, KvCommand command)
@@ -262,11 +288,20 @@ internal sealed class NeighbourRun(ulong seed, Defects defects, Trace trace) : I
         return result;
     }
 
-    /// <summary>Applies a command of a user, or of a member if the user is null or the API sends it for the user.</summary>
+    /// <summary>Applies a command as a user, or as a member if the user is null or only members send it.</summary>
     private KvResult Send(string? user, KvCommand command)
     {
-        var isOwn = command is ZnodeConnectCommand or ZnodeRenewCommand or ZnodeCloseCommand or RunnerAliveCommand or ProbeCommand;
-        command = command with { Caller = user is null || isOwn ? Caller.Member : new Caller(user, View.Auth.Revision) };
+        var isOwn =
+            command
+            is ZnodeConnectCommand
+                or ZnodeRenewCommand
+                or ZnodeCloseCommand
+                or RunnerAliveCommand
+                or ProbeCommand;
+        command = command with
+        {
+            Caller = user is null || isOwn ? Caller.Member : new Caller(user, View.Auth.Revision),
+        };
         var before = View;
         var forgetsQuotas = defects.QuotaReservesNothing && user is Modest or ModestToken;
         if (forgetsQuotas)
@@ -309,7 +344,9 @@ internal sealed class NeighbourRun(ulong seed, Defects defects, Trace trace) : I
         });
         copy.Apply(CreateBatch(command));
         var changed = Quotas
-            .Select(quota => (quota.Limit, Before: QuotaRecount.Of(View, quota), After: QuotaRecount.Of(copy.View, quota)))
+            .Select(quota =>
+                (quota.Limit, Before: QuotaRecount.Of(View, quota), After: QuotaRecount.Of(copy.View, quota))
+            )
             .Where(usage => usage.After != usage.Before)
             .ToList();
         return changed.Count > 0
@@ -323,7 +360,11 @@ internal sealed class NeighbourRun(ulong seed, Defects defects, Trace trace) : I
         foreach (var (i, usage) in View.MeasureQuotas().Index())
         {
             var recount = QuotaRecount.Of(View, usage.Quota);
-            Require(usage.Used == recount && _machine.CountedUsage[i] == recount, "usage differs from a recount", usage.Quota.Prefix);
+            Require(
+                usage.Used == recount && _machine.CountedUsage[i] == recount,
+                "usage differs from a recount",
+                usage.Quota.Prefix
+            );
             covered += Footprint.Min(recount, usage.Quota.Limit);
         }
 

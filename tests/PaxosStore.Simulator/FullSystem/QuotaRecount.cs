@@ -5,7 +5,7 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Simulator.FullSystem;
 
-/// <summary>Counts the usage of a quota by the sizes that the documentation gives. It uses no range of the store.</summary>
+/// <summary>Counts the usage of a quota by the documented sizes. It uses no range of the store.</summary>
 internal static class QuotaRecount
 {
     public static Footprint Of(KvView view, PrefixQuota quota) =>
@@ -39,7 +39,8 @@ internal static class QuotaRecount
             (quota.Space, key.Space) switch
             {
                 (KeySpace.User, KeySpace.User) => key.Name.Span.StartsWith(prefix),
-                (KeySpace.User, KeySpace.Catalog) => key.Name.Span is [(byte)'d', .. var name] && name.StartsWith(prefix),
+                (KeySpace.User, KeySpace.Catalog) => key.Name.Span is [(byte)'d', .. var name]
+                    && name.StartsWith(prefix),
                 (KeySpace.Znodes, KeySpace.Znodes) => IsInSubtree(Encoding.UTF8.GetString(key.Name.Span), quota.Prefix),
                 _ => false,
             };

@@ -180,7 +180,10 @@ internal sealed class QuotaRun(ulong seed, Trace trace) : IRun
 
         bool IsExceeded(PrefixQuota quota)
         {
-            var stopped = Math.Max(0, QuotaRecount.OfTimers(before, quota) - QuotaRecount.OfTimers(unlimited.View, quota));
+            var stopped = Math.Max(
+                0,
+                QuotaRecount.OfTimers(before, quota) - QuotaRecount.OfTimers(unlimited.View, quota)
+            );
             var allowed = QuotaRecount.Of(before, quota) - Footprint.InMemory(stopped);
             return !QuotaRecount.Of(unlimited.View, quota).IsWithin(Footprint.Max(quota.Limit, allowed));
         }

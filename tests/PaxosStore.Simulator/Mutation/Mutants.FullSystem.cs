@@ -6,7 +6,10 @@ namespace PaxosStore.Simulator;
 internal sealed partial record Mutant
 {
     /// <summary>Gets whether the mutant requires a whole-store run.</summary>
-    public bool IsFullSystem => Defects.SystemDefect != FullSystemDefect.None || Defects.Files != FileDefect.None || Defects.QuotaReservesNothing;
+    public bool IsFullSystem =>
+        Defects.SystemDefect != FullSystemDefect.None
+        || Defects.Files != FileDefect.None
+        || Defects.QuotaReservesNothing;
 
     private static Mutant[] OfWholeStore =>
         [

@@ -33,7 +33,14 @@ internal sealed class World
 
     /// <summary>Gets the worlds of the whole store that must pass, each with its share of the seeds.</summary>
     public static World WholeMix { get; } =
-        Mix("whole", "each seed picks store, files, quotas or neighbours", ("store", 16), ("files", 16), ("quotas", 2), ("neighbours", 1));
+        Mix(
+            "whole",
+            "each seed picks store, files, quotas or neighbours",
+            ("store", 16),
+            ("files", 16),
+            ("quotas", 2),
+            ("neighbours", 1)
+        );
 
     public static IReadOnlyList<World> All { get; } =
     [

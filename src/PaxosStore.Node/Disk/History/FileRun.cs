@@ -64,7 +64,9 @@ internal sealed record FileRun(
 
         var bytes = main.HasLostValues
             ? 0
-            : ((long)block.Events.Bytes + block.Values.Bytes) * main.Bytes / Math.Max(1L, (long)block.Events.RawBytes + block.Values.RawBytes);
+            : ((long)block.Events.Bytes + block.Values.Bytes)
+                * main.Bytes
+                / Math.Max(1L, (long)block.Events.RawBytes + block.Values.RawBytes);
         return this with
         {
             AuthorBytes = AuthorBytes.SetItem(main.Name, AuthorBytes.GetValueOrDefault(main.Name) + bytes),

@@ -102,7 +102,10 @@ public sealed class FullHistoryTests : IHistoryHost, IDisposable
 
         Assert.Equal(value, ReadAt("app", revision));
         var filter = new EntryFilter(KeySpace.User, first);
-        Assert.Equal(KvErrorCode.HistoryThinned, Assert.Throws<KvException>(() => Reader.List(filter, firstRevision)).Code);
+        Assert.Equal(
+            KvErrorCode.HistoryThinned,
+            Assert.Throws<KvException>(() => Reader.List(filter, firstRevision)).Code
+        );
         Assert.Empty(Reader.Versions(filter));
         Assert.InRange(_disk.List().Sum(file => file.Bytes), 0, MaxBytes);
 
