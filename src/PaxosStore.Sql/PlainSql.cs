@@ -4,7 +4,7 @@ using System.Diagnostics.CodeAnalysis;
 namespace PaxosStore.Sql;
 
 /// <summary>Runs plain SQL on a connection of either driver. The arguments are named <c>@p0</c>, <c>@p1</c>.</summary>
-internal static class Commands
+internal static class PlainSql
 {
     [SuppressMessage("Security", "CA2100", Justification = "Only the configured names are not parameters.")]
     public static DbCommand CreateCommand(this DbConnection connection, string sql, params object[] arguments)
