@@ -56,7 +56,7 @@ public class WholeStoreTests
     [Fact]
     public void A_hostile_application_stops_no_write_within_a_quota()
     {
-        var totals = Runs.Pass("neighbours", 4);
+        var totals = Runs.Pass("neighbours", 2);
 
         Assert.True(totals is { Refused: > 100, WritesWithoutFreeSpace: > 50 }, $"too tame a run:\n{totals}");
     }

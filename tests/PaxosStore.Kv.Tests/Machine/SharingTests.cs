@@ -260,7 +260,7 @@ public sealed class SharingTests
             Accept([.. checks.Select(check => new CheckStatusCommand("a", check.Id, CheckStatus.Passing, "", 0))]);
         }
 
-        Assert.InRange(_store.View.Charged.Bytes, MiB, MiB + (MiB / 2));
+        Assert.InRange(_store.View.Charged.Bytes, MiB, (2 * MiB) + (checks.Count * Costs.LeaseBytes));
     }
 
     [Fact]

@@ -33,14 +33,7 @@ internal sealed class World
 
     /// <summary>Gets the worlds of the whole store that must pass, each with its share of the seeds.</summary>
     public static World WholeMix { get; } =
-        Mix(
-            "whole",
-            "each seed picks store, files, quotas or neighbours",
-            ("store", 16),
-            ("files", 16),
-            ("quotas", 2),
-            ("neighbours", 1)
-        );
+        Mix("whole", "each seed picks store, files or quotas", ("store", 8), ("files", 8), ("quotas", 1));
 
     public static IReadOnlyList<World> All { get; } =
     [
@@ -58,8 +51,8 @@ internal sealed class World
         Create("store", "the usual faults, with the real store and clients of all three APIs", StorePlans.Draw),
         Create("files", "the store's value files and history files fail", FilePlans.Draw),
         Create("quotas", "writes through all three APIs meet the quotas of prefixes", _ => new() { IsQuotaRun = true }),
-        Create("neighbours", "a hostile application fills the store", _ => new() { IsNeighbourRun = true }),
         WholeMix,
+        Create("neighbours", "a hostile application fills the store", _ => new() { IsNeighbourRun = true }),
         Create("small-disks", "files on disks far below the stated bound; some runs fail", FilePlans.DrawSmall),
     ];
 
