@@ -21,7 +21,7 @@ public sealed class PlanTests : IDisposable
 
         var drawn = DrawWorlds(World.ProtocolMix, first, 400).Concat(DrawWorlds(World.WholeMix, first, 80));
 
-        var expected = World.All.Except(mixes).Select(world => world.Name).Except(["small-disks"]);
+        var expected = World.All.Except(mixes).Select(world => world.Name).Except(["neighbours", "small-disks"]);
         Assert.Equal(expected.Order(), drawn.Distinct().Order());
     }
 
