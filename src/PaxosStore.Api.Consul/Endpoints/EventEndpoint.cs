@@ -81,7 +81,8 @@ internal sealed class EventEndpoint(ConsulStore store, ClientNodes nodes) : ICon
         using var nodeFilter = Compile(fired.NodeFilter, account);
         using var serviceFilter = Compile(fired.ServiceFilter, account);
         using var tagFilter = Compile(fired.TagFilter, account);
-        return nodeFilter?.IsMatch(node) != false && (serviceFilter is null || records.ServicesWhere(node, IsTargeted).Any());
+        return nodeFilter?.IsMatch(node) != false
+            && (serviceFilter is null || records.ServicesWhere(node, IsTargeted).Any());
 
         bool IsTargeted(CatalogService service) =>
             serviceFilter.IsMatch(service.Name) && (tagFilter is null || service.Tags.Any(tagFilter.IsMatch));

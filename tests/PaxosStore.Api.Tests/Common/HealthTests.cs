@@ -141,7 +141,14 @@ public sealed class HealthTests : IAsyncLifetime
     public async Task A_full_rest_and_quotas_that_no_longer_fit_are_problems_with_a_way_out()
     {
         _api.Store.QuotaBytes = 8 << 20;
-        await _api.Client.Quotas.SetAsync(new() { Prefix = "app/", LimitBytes = 6 << 20, MemoryLimitBytes = 1 << 20 });
+        await _api.Client.Quotas.SetAsync(
+            new()
+            {
+                Prefix = "app/",
+                LimitBytes = 6 << 20,
+                MemoryLimitBytes = 1 << 20,
+            }
+        );
         await _api.Client.PutAsync("1", new string('x', 800_000));
         await _api.Client.PutAsync("2", new string('x', 800_000));
         await Assert.ThrowsAsync<RpcException>(() => _api.Client.PutAsync("3", new string('x', 800_000)));
@@ -155,7 +162,11 @@ public sealed class HealthTests : IAsyncLifetime
 
         _api.Store.QuotaBytes = 4 << 20;
         var misfit = Assert.Single((await AskAsync()).Problems, found => found.Check == "space");
-        Assert.StartsWith("Lower the quotas by 3.7 MiB with 'paxosctl quota set'", misfit.Advice, StringComparison.Ordinal);
+        Assert.StartsWith(
+            "Lower the quotas by 3.7 MiB with 'paxosctl quota set'",
+            misfit.Advice,
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]

@@ -243,8 +243,16 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
         }
 
         using var http = new HttpClient { BaseAddress = _consul.Address };
-        Assert.Contains("\"large\":[\"a\"]", await http.GetStringAsync("/v1/catalog/services"), StringComparison.Ordinal);
-        Assert.Contains("passing", await http.GetStringAsync("/v1/agent/health/service/name/web"), StringComparison.Ordinal);
+        Assert.Contains(
+            "\"large\":[\"a\"]",
+            await http.GetStringAsync("/v1/catalog/services"),
+            StringComparison.Ordinal
+        );
+        Assert.Contains(
+            "passing",
+            await http.GetStringAsync("/v1/agent/health/service/name/web"),
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
