@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Diagnostics.CodeAnalysis;
 using System.Diagnostics.Metrics;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Connections;
@@ -23,6 +24,9 @@ internal sealed class ApiApplication : IAsyncDisposable
     private readonly InMemoryListener _http1;
     private readonly InMemoryListener _http2;
     private readonly WebApplication _app;
+
+    [SuppressMessage("Usage", "CA2213", Justification = "Abort may follow the disposal, and the token owns no timer.")]
+    private readonly CancellationTokenSource _aborted = new();
 
     internal ApiApplication(PaxosMember member, EmbeddedSettings settings, string? user, ILoggerFactory hostLoggers)
     {
@@ -55,9 +59,12 @@ internal sealed class ApiApplication : IAsyncDisposable
         await Started.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await using (_app)
         {
-            await _app.StopAsync();
+            await _app.StopAsync(_aborted.Token);
         }
     }
+
+    /// <summary>Makes the disposal close the connections without waiting for their requests.</summary>
+    internal void Abort() => _aborted.Cancel();
 
     internal async ValueTask<Stream> ConnectAsync(Version httpVersion, CancellationToken cancellationToken)
     {

@@ -45,6 +45,12 @@ public sealed class EmbeddedMember : IAsyncDisposable, IDisposable
     /// <summary>Completes when the member accepts connections. Fails if its client port is taken.</summary>
     internal Task Listening => _api.Started;
 
+    /// <summary>Completes when a stopped member has released its directory and its ports.</summary>
+    internal Task Released => _member.Released;
+
+    /// <summary>The member behind the API.</summary>
+    internal PaxosMember Engine => _member;
+
     /// <summary>Hands over leadership, stops the member and releases its directory. The host calls this.</summary>
     public ValueTask DisposeAsync() => new(_stop.Value);
 
@@ -73,6 +79,13 @@ public sealed class EmbeddedMember : IAsyncDisposable, IDisposable
                 },
             }
         );
+
+    /// <summary>Makes the disposal resemble a crash: the member stops to serve at once, and hands nothing over.</summary>
+    internal void Abort()
+    {
+        _member.Abort();
+        _api.Abort();
+    }
 
     private ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context, CancellationToken cancellationToken)
     {

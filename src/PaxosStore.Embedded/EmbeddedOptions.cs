@@ -1,3 +1,4 @@
+using PaxosStore.Node;
 using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Embedded;
@@ -49,4 +50,7 @@ public sealed class EmbeddedOptions
     /// <c>quota-backend-bytes</c> or <c>peer-cert-file</c>.
     /// </summary>
     public IDictionary<string, string> Settings { get; } = new Dictionary<string, string>();
+
+    /// <summary>Changes the settings after they were checked. The test kit moves a member's files and ports so.</summary>
+    internal Func<MemberSettings, MemberSettings> Adjust { get; set; } = settings => settings;
 }

@@ -25,7 +25,7 @@ internal sealed record EmbeddedSettings(
     {
         var values = Read(options);
         return new EmbeddedSettings(
-            ReadMemberSettings(values, options, databases),
+            options.Adjust(ReadMemberSettings(values, options, databases)),
             BackupSettings.Read(values, buckets),
             new EtcdApiOptions(values),
             new CommonOptions(values)

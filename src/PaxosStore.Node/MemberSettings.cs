@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Text;
 using Akka.Configuration;
@@ -18,6 +19,9 @@ public enum ClusterState
     /// <summary>The member never bootstraps a cluster.</summary>
     Existing,
 }
+
+/// <summary>Opens a TCP connection to the host and port of a peer URL.</summary>
+public delegate Task<Socket> PeerDialer(string host, int port, CancellationToken cancellation);
 
 /// <summary>The validated settings of a member.</summary>
 public sealed record MemberSettings
@@ -61,6 +65,9 @@ public sealed record MemberSettings
 
     /// <summary>Certificates for the peer port if its URLs are https.</summary>
     public TlsSettings PeerTls { get; init; } = new() { Prefix = "peer-" };
+
+    /// <summary>Opens each connection to a peer. The test kit replaces it to cut links.</summary>
+    public PeerDialer DialPeer { get; init; } = Dialer.ConnectAsync;
 
     /// <summary>The peer URLs of all members, including this one, by name.</summary>
     public required IReadOnlyDictionary<string, Uri> InitialCluster { get; init; }

@@ -36,7 +36,6 @@ public sealed class PaxosMember : IAsyncDisposable
     private readonly ILogger _log;
     private readonly DataDirectory _directory;
     private readonly IJournalWriter? _journalWriter;
-    private readonly bool _hasThrottler;
     private readonly KvStateMachine _state = new();
     private readonly PaxosKvStore _store;
     private readonly StoreAdmin _admin;
@@ -58,6 +57,7 @@ public sealed class PaxosMember : IAsyncDisposable
     private readonly ActorSystem _system;
     private volatile Task _journalClosed = Task.CompletedTask;
     private volatile bool _isTerminating;
+    private volatile bool _isAborted;
     private int _disposed;
 
     private PaxosMember(
@@ -65,7 +65,6 @@ public sealed class PaxosMember : IAsyncDisposable
         ILogger log,
         DataDirectory directory,
         IJournalWriter? journalWriter,
-        bool throttler,
         IMeterFactory? meters,
         TimeProvider time,
         IBackupSchedule? backups,
@@ -76,7 +75,6 @@ public sealed class PaxosMember : IAsyncDisposable
         _log = log;
         _directory = directory;
         _journalWriter = journalWriter;
-        _hasThrottler = throttler;
 
         _writers = new FactWriters(start.Identity, MemberIdentity.FirstConfiguration(_settings), new FactChanges(time));
         _context = new MemberContext(_settings, new MemberFacts(_writers), new MemberClock(time), meters, trace);
@@ -166,7 +164,7 @@ public sealed class PaxosMember : IAsyncDisposable
         IBackupSchedule? backups = null,
         ILogger? trace = null,
         CancellationToken cancellation = default
-    ) => Start(settings, log, throttler: false, meters, tick: null, backups, trace, cancellation);
+    ) => Start(settings, log, tick: null, meters, backups, trace, cancellation);
 
     /// <summary>Returns whether a member has already started in a data directory.</summary>
     public static bool HasMember(string dataDirectory) =>
@@ -175,16 +173,15 @@ public sealed class PaxosMember : IAsyncDisposable
     internal static PaxosMember Start(
         MemberSettings settings,
         ILogger log,
-        bool throttler,
+        SharedTick? tick,
         IMeterFactory? meters = null,
-        SharedTick? tick = null,
         IBackupSchedule? backups = null,
         ILogger? trace = null,
         CancellationToken cancellation = default
     )
     {
         ArgumentNullException.ThrowIfNull(settings);
-        AkkaConfig.Check(settings, throttler);
+        AkkaConfig.Check(settings);
         var directory = DataDirectory.Open(settings.DataDirectory);
         IJournalWriter? writer = null;
         try
@@ -193,7 +190,7 @@ public sealed class PaxosMember : IAsyncDisposable
             var database = writer is null ? null : new DatabaseSurvey(settings, writer, log, cancellation);
             var start = MemberStart.Begin(settings, directory, log, database);
             var time = tick ?? TimeProvider.System;
-            return new PaxosMember(start, log, directory, writer, throttler, meters, time, backups, trace);
+            return new PaxosMember(start, log, directory, writer, meters, time, backups, trace);
         }
         catch
         {
@@ -227,6 +224,16 @@ public sealed class PaxosMember : IAsyncDisposable
         {
             _log.HandedOver(_context.Facts.Leader.GetValueOrDefault().ToString());
         }
+    }
+
+    /// <summary>
+    /// Makes the stop resemble a crash, for the test kit. The roles ignore all further messages, and
+    /// <see cref="DisposeAsync"/> neither hands over nor records the end of the journal.
+    /// </summary>
+    public void Abort()
+    {
+        _isAborted = true;
+        _context.Routes.Close();
     }
 
     /// <summary>Stops the actors, closes the peer connections and releases the data directory.</summary>
@@ -286,16 +293,7 @@ public sealed class PaxosMember : IAsyncDisposable
         _context.Routes.Links = links;
         try
         {
-            return AkkaConfig.Start(
-                _settings,
-                _log,
-                _tls,
-                _hasThrottler,
-                _directory,
-                _context.Metrics,
-                links,
-                _journalWriter
-            );
+            return AkkaConfig.Start(_settings, _log, _tls, _directory, _context.Metrics, links, _journalWriter);
         }
         catch (Exception e) when (e is not MemberStartupException && e.GetBaseException() is SocketException socket)
         {
@@ -356,7 +354,7 @@ public sealed class PaxosMember : IAsyncDisposable
     {
         try
         {
-            if (_context.Facts.Acceptor.LastWrite > 0)
+            if (_context.Facts.Acceptor.LastWrite > 0 && !_isAborted)
             {
                 _directory.RecordLastJournalWrite(_context.Facts.Acceptor.LastWrite);
             }

@@ -19,9 +19,8 @@ public static class PaxosStoreHosting
             PaxosMember.Start(
                 settings,
                 provider.GetRequiredService<ILoggerFactory>().CreateLogger("PaxosStore.Node"),
-                throttler: false,
-                provider.GetService<IMeterFactory>(),
                 provider.GetService<SharedTick>(),
+                provider.GetService<IMeterFactory>(),
                 provider.GetService<IBackupSchedule>(),
                 provider.GetRequiredService<ILoggerFactory>().CreateLogger(PaxosMember.TraceCategory),
                 provider.GetService<IHostApplicationLifetime>()?.ApplicationStopping ?? default

@@ -3,16 +3,19 @@ using Akka.Actor;
 
 namespace PaxosStore.TestKit;
 
-/// <summary>The node of one role. It keeps its port across restarts, and gets a new host each time.</summary>
+/// <summary>The node of one role. It keeps its ports and files across restarts, and gets a new host each time.</summary>
 [SuppressMessage("Design", "CA1001", Justification = "The log holds no resource.")]
 public sealed class ApplicationNode
 {
     private volatile NodeHost? _host;
 
-    internal ApplicationNode(RoleName role, int port)
+    internal ApplicationNode(RoleName role, string directory, Func<int> findFreePort)
     {
         Role = role;
-        Port = port;
+        Directory = directory;
+        Port = findFreePort();
+        PeerPort = findFreePort();
+        ClientPort = findFreePort();
     }
 
     /// <summary>The node's role.</summary>
@@ -21,7 +24,13 @@ public sealed class ApplicationNode
     /// <summary>The port of Akka.Remote on 127.0.0.1.</summary>
     public int Port { get; }
 
-    /// <summary>False before the start, after a crash or a shutdown, and when the node has downed itself.</summary>
+    /// <summary>
+    /// A directory for the node's files. It survives restarts, and the end of the scenario deletes it. An embedded
+    /// member has its data in the subdirectory <c>member</c>.
+    /// </summary>
+    public string Directory { get; }
+
+    /// <summary>False before the start, after a crash or a shutdown, and when the node has stopped by itself.</summary>
     public bool IsRunning => _host?.RunningSystem is not null;
 
     /// <summary>The node's ActorSystem.</summary>
@@ -33,12 +42,16 @@ public sealed class ApplicationNode
     public IServiceProvider Services => _host is { RunningSystem: not null } host ? host.Services : throw NotRunning();
 
     /// <summary>
-    /// The store's URL for a client that the application creates itself. The conductor can cut this link. The URL
-    /// changes with each start of the node.
+    /// The store's URL for a client that the application creates itself. With embedded members, it leads to the node's
+    /// own member, or else to the first. The conductor can cut this link. The URL changes with each start of the node.
     /// </summary>
     public string StoreEndpoint => _host?.StoreEndpoint ?? throw NotRunning();
 
-    internal Gate StoreGate { get; } = new();
+    /// <summary>The port on which an embedded member listens for its peers.</summary>
+    internal int PeerPort { get; }
+
+    /// <summary>The port on which an embedded member listens for clients.</summary>
+    internal int ClientPort { get; }
 
     internal NodeLog Log { get; } = new();
 

@@ -1,75 +1,79 @@
 using System.Collections.Concurrent;
+using System.Diagnostics.CodeAnalysis;
 using System.Net;
 using System.Net.Sockets;
 using Akka.Actor;
 using Akka.Cluster;
 using Microsoft.Extensions.Hosting;
 using PaxosStore.Client;
-using PaxosStore.Embedded;
 
 namespace PaxosStore.TestKit;
 
 /// <summary>
-/// A scenario in which each role has a node of your Akka.Hosting application, and all nodes share a temporary store.
+/// A scenario in which each role has a node of your Akka.Hosting application. If the nodes embed members, these are the
+/// store. Otherwise all nodes share a temporary store.
 /// </summary>
-/// <param name="output">Gets the scenario's story, line by line, and the nodes' logs after a failure.</param>
-public abstract class ApplicationSpec(Action<string> output) : MultiNodeSpec(output)
+[SuppressMessage("Design", "CA1001", Justification = "RunAsync ends the network and the store.")]
+public abstract class ApplicationSpec : MultiNodeSpec
 {
     private static readonly ConcurrentDictionary<int, bool> UsedPorts = new();
 
     private readonly ConcurrentDictionary<RoleName, ApplicationNode> _nodes = new();
-    private TemporaryStore? _store;
+    private readonly ConcurrentDictionary<RoleName, TaskCompletionSource<Exception>> _expectedDeaths = new();
+    private readonly MemberPlacement _placement;
+    private DirectoryInfo? _directory;
 
-    internal TemporaryStore TemporaryStore =>
-        _store ?? throw new InvalidOperationException("The store exists only while RunAsync runs.");
+    /// <summary>Creates a scenario. Nothing starts before <see cref="MultiNodeSpec.RunAsync"/>.</summary>
+    /// <param name="output">Gets the scenario's story, line by line, and the nodes' logs after a failure.</param>
+    protected ApplicationSpec(Action<string> output)
+        : base(output)
+    {
+        ScenarioStore = new ScenarioStore(Network);
+        _placement = new MemberPlacement(Network, ScenarioStore);
+        TestConductor = new Conductor(this);
+    }
+
+    internal Network Network { get; } = new();
+
+    internal ScenarioStore ScenarioStore { get; }
 
     /// <summary>Injects the faults. Any role may call it.</summary>
-    protected sealed override ApplicationConductor TestConductor =>
-        LazyInitializer.EnsureInitialized(ref field, () => new ApplicationConductor(this));
+    protected Conductor TestConductor { get; }
 
     /// <summary>The node of the calling role.</summary>
     protected ApplicationNode Node => NodeOf(Myself);
 
-    /// <summary>The scenario's own client of the store. It works while nodes are cut off from the store.</summary>
-    protected PaxosStoreClient Store => TemporaryStore.Client;
+    /// <summary>The scenario's own client of the store. No cut affects its connections.</summary>
+    /// <exception cref="InvalidOperationException">The scenario has not started.</exception>
+    protected PaxosStoreClient Store => _directory is null ? throw NotStarted() : ScenarioStore.Client;
+
+    /// <summary>Crashes the node if it runs, and starts a new life.</summary>
+    internal async Task RestartNodeAsync(RoleName role)
+    {
+        await (NodeOf(role).Host?.KillAsync() ?? Task.CompletedTask);
+        await BuildAsync(role);
+        await CreateAsync(role);
+
+        // A node that is its own first seed forms a second cluster when a partition hides the others.
+        var others = Roles.Except([role]).ToArray();
+        await LaunchAsync(role, others.Any(other => NodeOf(other).IsRunning) ? others : [role]);
+    }
 
     /// <summary>Returns the node of a role, also if it does not run.</summary>
+    /// <exception cref="InvalidOperationException">The scenario has not started.</exception>
     protected internal ApplicationNode NodeOf(RoleName role)
     {
         ThrowIfUnknown([role]);
-        return _nodes.GetOrAdd(role, _ => new ApplicationNode(role, FindFreePort()));
+        return _nodes.GetValueOrDefault(role) ?? throw NotStarted();
     }
 
-    /// <inheritdoc/>
-    protected internal sealed override ActorSystem? FindSystem(RoleName node) => NodeOf(node).Host?.RunningSystem;
-
-    /// <inheritdoc/>
-    protected internal sealed override Address AddressOf(RoleName node)
+    /// <summary>Returns the address of a node's ActorSystem. It is the same before and after a restart.</summary>
+    [SuppressMessage("Naming", "CA1716", Justification = "It is a keyword only in Visual Basic.")]
+    protected Address AddressOf(RoleName node)
     {
         var name = _nodes.Values.Select(any => any.Host?.SystemName).FirstOrDefault(name => name is not null);
         return new Address(NodeHost.Protocol, name ?? "", NodeHost.Hostname, NodeOf(node).Port);
     }
-
-    /// <inheritdoc/>
-    protected internal sealed override async Task StartNodeAsync(RoleName node)
-    {
-        if (NodeOf(node).Host is { } previous)
-        {
-            await previous.AbortAsync();
-        }
-
-        // A node that is its own first seed forms a second cluster when a partition hides the others.
-        var others = Roles.Except([node]).ToArray();
-        await CreateAsync(node);
-        await LaunchAsync(node, others.Any(other => NodeOf(other).IsRunning) ? others : [node]);
-    }
-
-    /// <inheritdoc/>
-    protected internal sealed override Task StopNodeAsync(RoleName node) => NodeOf(node).Host!.StopAsync();
-
-    /// <inheritdoc/>
-    protected internal sealed override Task CrashNodeAsync(RoleName node, Func<Task> killActors) =>
-        NodeOf(node).Host!.CrashAsync(killActors);
 
     /// <summary>Returns a free port on 127.0.0.1, for example for Akka.Management.</summary>
     protected static int FindFreePort()
@@ -88,7 +92,8 @@ public abstract class ApplicationSpec(Action<string> output) : MultiNodeSpec(out
 
     /// <summary>
     /// Adds the application to a node's host, with <c>AddAkka</c>. It runs before each start of each node. The kit then
-    /// replaces the address of Akka.Remote, the seed nodes, Akka's loggers and the client of the store.
+    /// replaces the address of Akka.Remote, the seed nodes and Akka's loggers. It moves the files and ports of an
+    /// embedded member, and gives a node without one a client of the store.
     /// </summary>
     /// <param name="builder">An empty host, without any source of configuration.</param>
     /// <param name="node">The node, which does not run yet.</param>
@@ -111,16 +116,57 @@ public abstract class ApplicationSpec(Action<string> output) : MultiNodeSpec(out
         });
     }
 
+    /// <summary>
+    /// Waits until the embedded members of all running nodes have reached a majority, and have the votes that they are
+    /// meant to have. Two of three members already serve, but the store survives a fault only after this wait.
+    /// </summary>
+    /// <exception cref="TimeoutException">That did not happen within <see cref="MultiNodeSpec.MaxWait"/>.</exception>
+    protected Task AwaitStoreAsync() =>
+        AwaitConditionAsync("all members of the store are ready", () =>
+            !_nodes.Values.Any(node => node.Host is { IsMemberJoining: true })
+        );
+
     /// <summary>Returns the role of the node at an address, such as that of a cluster member.</summary>
     /// <exception cref="ArgumentException">No node has this address.</exception>
     protected RoleName RoleOf(Address address) =>
         _nodes.Values.FirstOrDefault(node => node.Port == address.Port)?.Role
         ?? throw new ArgumentException($"No node of the scenario has the address {address}.");
 
-    /// <inheritdoc/>
-    protected sealed override async Task SetUpAsync()
+    /// <summary>
+    /// Runs a step of which a node should die, and waits until that node has stopped. At any other time, a node that
+    /// dies of an exception fails the scenario.
+    /// </summary>
+    /// <param name="node">The node.</param>
+    /// <param name="cause">The step, such as the removal of the node's embedded member.</param>
+    /// <returns>The exception of which the node has died.</returns>
+    /// <exception cref="TimeoutException">The node did not die within <see cref="MultiNodeSpec.MaxWait"/>.</exception>
+    protected async Task<Exception> ExpectDeathAsync(RoleName node, Func<Task> cause)
     {
-        _store = await TemporaryStore.StartAsync();
+        ArgumentNullException.ThrowIfNull(cause);
+        ThrowIfUnknown([node]);
+        var death = _expectedDeaths.GetOrAdd(node, _ => new TaskCompletionSource<Exception>());
+        try
+        {
+            await cause();
+            await AwaitConditionAsync($"{node} is dead", () => death.Task.IsCompleted && !NodeOf(node).IsRunning);
+            return await death.Task;
+        }
+        finally
+        {
+            _expectedDeaths.TryRemove(node, out _);
+        }
+    }
+
+    private protected sealed override async Task SetUpAsync()
+    {
+        _directory = Directory.CreateTempSubdirectory("paxosstore-scenario-");
+        foreach (var (index, role) in Roles.Index())
+        {
+            _nodes[role] = new ApplicationNode(role, _directory.CreateSubdirectory($"{index}").FullName, FindFreePort);
+        }
+
+        await Task.WhenAll(InitialParticipants.Select(BuildAsync));
+        await ScenarioStore.StartAsync([.. InitialParticipants.Select(NodeOf).Where(node => node.Host!.EmbedsMember)]);
 
         // All nodes listen before any joins. Otherwise a slow seed would give Cluster Bootstrap the time to form a
         // second cluster.
@@ -128,52 +174,64 @@ public abstract class ApplicationSpec(Action<string> output) : MultiNodeSpec(out
         await Task.WhenAll(InitialParticipants.Select(node => LaunchAsync(node, seeds: [InitialParticipants[0]])));
     }
 
-    /// <inheritdoc/>
-    protected sealed override async Task TearDownAsync()
+    private protected sealed override async Task TearDownAsync()
     {
-        await using (_store)
+        await TestConductor.WaitForFaultsAsync();
+        using (Network)
+        await using (ScenarioStore)
         {
-            await Task.WhenAll(_nodes.Values.Select(node => node.Host?.AbortAsync() ?? Task.CompletedTask));
+            await Task.WhenAll(_nodes.Values.Select(node => node.Host?.KillAsync() ?? Task.CompletedTask));
         }
+
+        _directory?.Delete(recursive: true);
     }
 
-    /// <inheritdoc/>
-    protected override string CollectLogs() =>
+    private protected sealed override string CollectLogs() =>
         string.Join(
             '\n',
             Roles.Select(NodeOf).Select(node => $"--- log of {node.Role} (port {node.Port})\n{node.Log}")
         );
 
+    private static InvalidOperationException NotStarted() => new("The nodes and the store exist only in RunAsync.");
+
+    /// <summary>Akka blocks the thread that starts it, and needs the thread pool meanwhile.</summary>
+    private static Task RunOnOwnThreadAsync(Action action) =>
+        Task.Factory.StartNew(action, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+
     private bool IsLatestLife(Member member) =>
-        FindSystem(RoleOf(member.Address)) is not { } system
+        NodeOf(RoleOf(member.Address)).Host?.RunningSystem is not { } system
         || Cluster.Get(system).SelfUniqueAddress == member.UniqueAddress;
+
+    private Task BuildAsync(RoleName role)
+    {
+        var node = NodeOf(role);
+        node.Log.BeginLife();
+        var host = node.Host = new NodeHost(node, Network, ScenarioStore, cause => OnStop(role, cause));
+        return AwaitStartAsync(host, RunOnOwnThreadAsync(() => host.Build(AddApplication, _placement)));
+
+        void AddApplication(HostApplicationBuilder builder) => Configure(builder, node);
+    }
 
     private Task CreateAsync(RoleName role)
     {
-        var node = NodeOf(role);
-        var host = new NodeHost(node, new StoreLink(new Uri(TemporaryStore.Endpoint), node.StoreGate));
-        node.Host = host;
+        var host = NodeOf(role).Host!;
+        return AwaitStartAsync(host, RunOnOwnThreadAsync(() => host.Create(OpenRelayAsync)));
 
-        // Akka blocks the thread that starts it, and needs the thread pool meanwhile.
-        var creation = Task.Factory.StartNew(
-            () => host.Create(builder => Configure(builder, node)),
-            CancellationToken.None,
-            TaskCreationOptions.LongRunning,
-            TaskScheduler.Default
-        );
-        return AwaitStartAsync(role, creation);
+        Task<int> OpenRelayAsync(Address remote, CancellationToken cancellation)
+        {
+            var callee = _nodes.Values.FirstOrDefault(node => node.Port == remote.Port);
+            var destination = new Destination(callee, remote.Host!, remote.Port!.Value, IsStore: false);
+            return Network.OpenRelayAsync(host, destination, cancellation);
+        }
     }
 
     private Task LaunchAsync(RoleName role, RoleName[] seeds)
     {
         var host = NodeOf(role).Host!;
-        var start = Task.Run(() =>
-            host.StartAsync(seeds.Select(AddressOf), () => Narrate(role.Name, "stops by itself"))
-        );
-        return AwaitStartAsync(role, start);
+        return AwaitStartAsync(host, Task.Run(() => host.StartAsync(seeds.Select(AddressOf))));
     }
 
-    private async Task AwaitStartAsync(RoleName role, Task step)
+    private async Task AwaitStartAsync(NodeHost host, Task step)
     {
         try
         {
@@ -181,7 +239,27 @@ public abstract class ApplicationSpec(Action<string> output) : MultiNodeSpec(out
         }
         catch (Exception e)
         {
-            throw new ScenarioException($"the node '{role}' failed to start: {e.Message}", e);
+            // A process would exit. The next start, or the end of the scenario, waits for that.
+            _ = host.KillAsync();
+            throw new ScenarioException($"the node '{host.Node.Role}' failed to start: {e.Message}", e);
+        }
+    }
+
+    private void OnStop(RoleName role, Exception? cause)
+    {
+        if (cause is null)
+        {
+            Narrate(role.Name, "stops by itself");
+        }
+        else if (_expectedDeaths.TryGetValue(role, out var death))
+        {
+            Narrate(role.Name, $"dies as expected: {cause.Message}");
+            death.TrySetResult(cause);
+        }
+        else
+        {
+            Narrate(role.Name, $"dies of {cause}");
+            FailNode(role, cause);
         }
     }
 }

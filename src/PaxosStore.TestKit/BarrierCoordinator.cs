@@ -54,13 +54,24 @@ internal sealed class BarrierCoordinator(RoleName[] roles, TimeSpan timeout, Tim
     {
         lock (_gate)
         {
-            var after = _previous is null ? "before the first barrier" : $"after barrier '{_previous}'";
             var waiting = _current is null ? "" : $", and never reached barrier '{_current}'";
-            End($"{Name([role])} failed {after}{waiting}: {error.Message}", error);
+            End($"{Name([role])} failed {DescribeProgress()}{waiting}: {error.Message}", error);
+        }
+    }
+
+    /// <summary>Records that the node of a role has died of an exception.</summary>
+    public void FailNode(RoleName node, Exception error)
+    {
+        lock (_gate)
+        {
+            End($"the node '{node}' died {DescribeProgress()} of {error.GetType().Name}: {error.Message}", error);
         }
     }
 
     private static string Name(IEnumerable<RoleName> some) => string.Join(" and ", some.Select(r => $"role '{r}'"));
+
+    private string DescribeProgress() =>
+        _previous is null ? "before the first barrier" : $"after barrier '{_previous}'";
 
     private Task Arrive(RoleName role, string barrier)
     {

@@ -1,51 +1,56 @@
 using System.Diagnostics.CodeAnalysis;
-using Akka.Actor;
-using Akka.Remote;
-using Akka.Remote.Transport;
 using Direction = Akka.Remote.Transport.ThrottleTransportAdapter.Direction;
 
 namespace PaxosStore.TestKit;
 
-/// <summary>Injects the faults of a scenario, one at a time. Any role may call it.</summary>
+/// <summary>
+/// Injects the faults of a scenario, one at a time. Any role may call it. A fault of a node also hits the member that
+/// the node embeds.
+/// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "The semaphore never creates a wait handle.")]
-public class Conductor
+public sealed class Conductor
 {
-    private readonly MultiNodeSpec _spec;
+    private readonly ApplicationSpec _spec;
     private readonly SemaphoreSlim _turn = new(1);
-    private readonly HashSet<(RoleName From, RoleName To)> _cuts = [];
 
-    internal Conductor(MultiNodeSpec spec) => _spec = spec;
+    internal Conductor(ApplicationSpec spec) => _spec = spec;
 
     /// <summary>
-    /// Crashes a node, as <c>kill -9</c> does: it leaves no cluster, releases no lease and sends no last message. Its
-    /// role goes on with the script.
+    /// Crashes a node, as <c>kill -9</c> does: its connections close, and it leaves no cluster, releases no lease and
+    /// hands no leadership over. Its role goes on with the script.
     /// </summary>
     /// <exception cref="InvalidOperationException">The node does not run.</exception>
-    public Task CrashAsync(RoleName node) => InjectAsync($"crashes {node}", [node], () => KillAsync(node));
+    public Task CrashAsync(RoleName node) => InjectAsync($"crashes {node}", [node], () => HostOf(node).KillAsync());
 
     /// <summary>Stops a node in good order, as SIGTERM does. Its role goes on with the script.</summary>
     /// <exception cref="InvalidOperationException">The node does not run.</exception>
     public Task ShutdownAsync(RoleName node) =>
-        InjectAsync($"shuts {node} down", [node], () =>
-            _spec.FindSystem(node) is null ? throw NotRunning(node) : _spec.StopNodeAsync(node)
+        InjectAsync($"shuts {node} down", [node], () => HostOf(node).StopAsync());
+
+    /// <summary>
+    /// Starts a node that does not run, with its old address and directory, and waits until its host has started. Its
+    /// links stay as they were cut.
+    /// </summary>
+    /// <exception cref="InvalidOperationException">The node runs.</exception>
+    /// <exception cref="ScenarioException">The application has thrown at its start.</exception>
+    public Task StartAsync(RoleName node) =>
+        InjectAsync($"starts {node}", [node], () =>
+            _spec.NodeOf(node).IsRunning
+                ? throw new InvalidOperationException(
+                    $"The node '{node}' already runs. Use RestartAsync to replace it."
+                )
+                : _spec.RestartNodeAsync(node)
         );
 
-    /// <summary>Starts a node that does not run, at its old address. Its links stay as they were cut.</summary>
-    /// <exception cref="InvalidOperationException">The node runs.</exception>
-    public Task StartAsync(RoleName node) => InjectAsync($"starts {node}", [node], () => LaunchAsync(node));
-
     /// <summary>Crashes a node if it runs, and starts it again at once, as a supervisor would.</summary>
-    public Task RestartAsync(RoleName node) => InjectAsync($"restarts {node}", [node], async () =>
-        {
-            if (_spec.FindSystem(node) is not null)
-            {
-                await KillAsync(node);
-            }
+    /// <exception cref="ScenarioException">The application has thrown at its start.</exception>
+    public Task RestartAsync(RoleName node) =>
+        InjectAsync($"restarts {node}", [node], () => _spec.RestartNodeAsync(node));
 
-            await LaunchAsync(node);
-        });
-
-    /// <summary>Drops all messages between two groups of nodes. Their links to the store stay.</summary>
+    /// <summary>
+    /// Cuts all links between two groups of nodes, also those of their embedded members. A temporary store stays within
+    /// reach of both groups.
+    /// </summary>
     /// <exception cref="ArgumentException">A group is empty, or a node is in both.</exception>
     public Task PartitionAsync(IReadOnlyList<RoleName> left, IReadOnlyList<RoleName> right)
     {
@@ -56,36 +61,59 @@ public class Conductor
 
         var story = $"partitions {string.Join(", ", left)} from {string.Join(", ", right)}";
         var links = left.SelectMany(_ => right, (a, b) => LinksOf(a, b, Direction.Both)).SelectMany(both => both);
-        return InjectAsync(story, [.. left, .. right], () => SetLinksAsync([.. links], isCut: true));
+        return ChangeNetworkAsync(story, [.. left, .. right], network => network.Cut(links));
     }
 
-    /// <summary>Restores all links between nodes.</summary>
+    /// <summary>Restores all links between nodes. As with TCP, the data that a cut has held back may arrive now.</summary>
     public Task HealAsync() =>
-        InjectAsync("restores all links between nodes", [], () => SetLinksAsync([.. _cuts], isCut: false));
+        ChangeNetworkAsync("restores all links between nodes", [], network => network.RestoreAll());
 
-    /// <summary>Drops all messages on one link, in a direction as seen from <paramref name="node"/>.</summary>
+    /// <summary>Cuts one link, in a direction as seen from <paramref name="node"/>.</summary>
+    /// <exception cref="ArgumentException">Both roles are the same.</exception>
     public Task BlackholeAsync(RoleName node, RoleName target, Direction direction = Direction.Both) =>
-        InjectAsync($"drops all messages {Describe(node, target, direction)}", [node, target], () =>
-            SetLinksAsync(LinksOf(node, target, direction), isCut: true)
+        ChangeNetworkAsync($"cuts the link {Describe(node, target, direction)}", [node, target], network =>
+            network.Cut(LinksOf(node, target, direction))
         );
 
-    /// <summary>Ends a <see cref="BlackholeAsync"/>.</summary>
+    /// <summary>Ends a <see cref="BlackholeAsync"/>. As with TCP, the data that it has held back may arrive now.</summary>
+    /// <exception cref="ArgumentException">Both roles are the same.</exception>
     public Task PassThroughAsync(RoleName node, RoleName target, Direction direction = Direction.Both) =>
-        InjectAsync($"lets messages pass {Describe(node, target, direction)}", [node, target], () =>
-            SetLinksAsync(LinksOf(node, target, direction), isCut: false)
+        ChangeNetworkAsync($"restores the link {Describe(node, target, direction)}", [node, target], network =>
+            network.Restore(LinksOf(node, target, direction))
         );
 
-    /// <summary>Ends an ActorSystem without any task of its coordinated shutdown, whatever its settings are.</summary>
-    internal static Task TerminateAsync(ActorSystem system)
+    /// <summary>
+    /// Cuts the links between some nodes and the store, so their requests time out and their leases expire. An embedded
+    /// member loses its peers and the clients on other nodes. The links of Akka.Remote stay.
+    /// </summary>
+    public Task CutOffFromStoreAsync(params IReadOnlyList<RoleName> nodes)
     {
-        // ActorSystem.Terminate would run the coordinated shutdown, and so would Akka.Cluster when its actors stop.
-        // That shutdown runs only once, so starting it at its last phase uses it up.
-        _ = CoordinatedShutdown
-            .Get(system)
-            .Run(CoordinatedShutdown.UnknownReason.Instance, CoordinatedShutdown.PhaseActorSystemTerminate);
-        ((ExtendedActorSystem)system).Guardian.Stop();
-        return system.WhenTerminated;
+        ArgumentOutOfRangeException.ThrowIfZero(nodes.Count, nameof(nodes));
+        var story = $"cuts {string.Join(", ", nodes)} off from the store";
+        return ChangeNetworkAsync(story, nodes, network => network.CutOffFromStore(nodes));
     }
+
+    /// <summary>Ends a <see cref="CutOffFromStoreAsync"/>. As with TCP, delayed requests may arrive now.</summary>
+    public Task ReconnectToStoreAsync(params IReadOnlyList<RoleName> nodes)
+    {
+        ArgumentOutOfRangeException.ThrowIfZero(nodes.Count, nameof(nodes));
+        var story = $"reconnects {string.Join(", ", nodes)} to the store";
+        return ChangeNetworkAsync(story, nodes, network => network.ReconnectToStore(nodes));
+    }
+
+    /// <summary>Stops the temporary store in good order, and keeps its data.</summary>
+    /// <exception cref="InvalidOperationException">The nodes embed the store.</exception>
+    public Task StopStoreAsync() =>
+        InjectAsync("stops the store", [], () => _spec.ScenarioStore.Temporary.StopMemberAsync(0));
+
+    /// <summary>Starts the temporary store with its data, and waits until it serves. A running one restarts.</summary>
+    /// <exception cref="InvalidOperationException">The nodes embed the store.</exception>
+    public Task StartStoreAsync() => InjectAsync("starts the store", [], async () =>
+        {
+            var store = _spec.ScenarioStore.Temporary;
+            await store.RestartMemberAsync(0);
+            await store.Client.Members.ListAsync();
+        });
 
     /// <summary>Waits for a fault in progress. Otherwise a node could start after the scenario has ended all.</summary>
     internal async Task WaitForFaultsAsync()
@@ -93,25 +121,6 @@ public class Conductor
         await _turn.WaitAsync().ConfigureAwait(false);
         _turn.Release();
     }
-
-    private protected async Task InjectAsync(string story, RoleName[] nodes, Func<Task> fault)
-    {
-        _spec.ThrowIfUnknown(nodes);
-        await _turn.WaitAsync().ConfigureAwait(false);
-        try
-        {
-            _spec.ThrowIfEnded();
-            _spec.Narrate("conductor", story);
-            await fault().ConfigureAwait(false);
-        }
-        finally
-        {
-            _turn.Release();
-        }
-    }
-
-    private static InvalidOperationException NotRunning(RoleName node) =>
-        new($"The node '{node}' does not run. It was stopped before, or has stopped by itself.");
 
     private static string Describe(RoleName node, RoleName target, Direction direction) =>
         direction switch
@@ -130,82 +139,33 @@ public class Conductor
             _ => [(node, target), (target, node)],
         };
 
-    private Task KillAsync(RoleName node)
-    {
-        var system = (ExtendedActorSystem)(_spec.FindSystem(node) ?? throw NotRunning(node));
-        return _spec.CrashNodeAsync(node, async () =>
-        {
-            // Actors can't end without their PostStop, and Akka.Remote says goodbye. A killed process sends neither.
-            if (system.Provider is IRemoteActorRefProvider)
-            {
-                var others = _spec.Roles.Except([node]);
-                await Task.WhenAll(others.Select(other => ThrottleAsync(node, other, Direction.Both, isCut: true)));
-            }
+    private NodeHost HostOf(RoleName node) =>
+        _spec.NodeOf(node).Host is { HasEnded: false } host
+            ? host
+            : throw new InvalidOperationException(
+                $"The node '{node}' does not run. It was stopped before, or has stopped by itself."
+            );
 
-            await TerminateAsync(system);
+    private Task ChangeNetworkAsync(string story, IReadOnlyList<RoleName> nodes, Action<Network> change) =>
+        InjectAsync(story, nodes, () =>
+        {
+            change(_spec.Network);
+            return Task.CompletedTask;
         });
-    }
 
-    private async Task LaunchAsync(RoleName node)
+    private async Task InjectAsync(string story, IReadOnlyList<RoleName> nodes, Func<Task> fault)
     {
-        if (_spec.FindSystem(node) is not null)
+        _spec.ThrowIfUnknown(nodes);
+        await _turn.WaitAsync().ConfigureAwait(false);
+        try
         {
-            throw new InvalidOperationException($"The node '{node}' already runs. Use RestartAsync to replace it.");
+            _spec.ThrowIfEnded();
+            _spec.Narrate("conductor", story);
+            await fault().ConfigureAwait(false);
         }
-
-        // Until the new ActorSystem knows of its cuts, the other end of each link enforces them alone.
-        await _spec.StartNodeAsync(node);
-        await SetLinksAsync([.. _cuts.Where(cut => cut.From == node || cut.To == node)], isCut: true);
-    }
-
-    /// <summary>Sets the mode at both ends of each link, because either may have opened the connection.</summary>
-    private Task SetLinksAsync((RoleName From, RoleName To)[] links, bool isCut)
-    {
-        if (isCut)
+        finally
         {
-            _cuts.UnionWith(links);
-        }
-        else
-        {
-            _cuts.ExceptWith(links);
-        }
-
-        var ends = links.SelectMany(link => LinksOf(link.From, link.To, Direction.Both)).Distinct();
-        return Task.WhenAll(ends.Select(end => UpdateEndAsync(end.From, end.To)));
-    }
-
-    private async Task UpdateEndAsync(RoleName node, RoleName other)
-    {
-        var isSendCut = _cuts.Contains((node, other));
-        if (isSendCut == _cuts.Contains((other, node)))
-        {
-            await ThrottleAsync(node, other, Direction.Both, isSendCut);
-            return;
-        }
-
-        // The throttler applies only its last command to later connections, so the cut comes last.
-        await ThrottleAsync(node, other, isSendCut ? Direction.Receive : Direction.Send, isCut: false);
-        await ThrottleAsync(node, other, isSendCut ? Direction.Send : Direction.Receive, isCut: true);
-    }
-
-    private async Task ThrottleAsync(RoleName node, RoleName other, Direction direction, bool isCut)
-    {
-        if (_spec.FindSystem(node) is not ExtendedActorSystem system)
-        {
-            return;
-        }
-
-        var remoting =
-            system.Provider as IRemoteActorRefProvider
-            ?? throw new InvalidOperationException($"The node '{node}' has no links. Configure Akka.Remote for it.");
-        ThrottleMode mode = isCut ? Blackhole.Instance : Unthrottled.Instance;
-        var command = remoting.Transport.ManagementCommand(new SetThrottle(_spec.AddressOf(other), direction, mode));
-
-        // A node that downs itself meanwhile never answers, and needs no cut.
-        await Task.WhenAny(command, system.WhenTerminated);
-        if (!system.WhenTerminated.IsCompleted && !await command)
-        {
-            throw new InvalidOperationException($"The node '{node}' lacks the transport adapter trttl.");
+            _turn.Release();
         }
     }
 }

@@ -1,26 +1,25 @@
 using System.Diagnostics;
-using System.Diagnostics.CodeAnalysis;
-using Akka.Actor;
 
 namespace PaxosStore.TestKit;
 
 /// <summary>
 /// A scenario in the terms of Akka's multi-node test kit: every role runs the same script, side by side, and barriers
-/// keep the roles in step. To test an application, derive from <see cref="ApplicationSpec"/>. Derive from this class
-/// only to start the nodes yourself.
+/// keep the roles in step. To write one, derive from <see cref="ApplicationSpec"/>.
 /// </summary>
-/// <param name="output">Gets the scenario's story, line by line, and the nodes' logs after a failure.</param>
-public abstract class MultiNodeSpec(Action<string> output)
+public abstract class MultiNodeSpec
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
 
+    private readonly Action<string> _output;
     private readonly AsyncLocal<RoleName?> _myself = new();
     private readonly Stopwatch _clock = new();
     private BarrierCoordinator? _barriers;
     private volatile bool _hasEnded;
 
+    private protected MultiNodeSpec(Action<string> output) => _output = output;
+
     /// <summary>All roles. The default is <see cref="First"/>, <see cref="Second"/> and <see cref="Third"/>.</summary>
-    protected internal virtual IReadOnlyList<RoleName> Roles => [First, Second, Third];
+    protected virtual IReadOnlyList<RoleName> Roles => [First, Second, Third];
 
     /// <summary>The role <c>first</c>.</summary>
     protected static RoleName First => new("first");
@@ -39,10 +38,6 @@ public abstract class MultiNodeSpec(Action<string> output)
     protected RoleName Myself =>
         _myself.Value ?? throw new InvalidOperationException("Only the script that you pass to RunAsync has a role.");
 
-    /// <summary>Injects the faults. Any role may call it.</summary>
-    protected virtual Conductor TestConductor =>
-        LazyInitializer.EnsureInitialized(ref field, () => new Conductor(this));
-
     /// <summary>How long a role waits for a condition. The default is 90 seconds.</summary>
     protected virtual TimeSpan MaxWait => TimeSpan.FromSeconds(90);
 
@@ -53,14 +48,14 @@ public abstract class MultiNodeSpec(Action<string> output)
     protected virtual TimeSpan BarrierTimeout => 2 * MaxWait;
 
     /// <summary>The clock of <see cref="BarrierTimeout"/>.</summary>
-    protected virtual TimeProvider Time => TimeProvider.System;
+    private protected virtual TimeProvider Time => TimeProvider.System;
 
     internal void Narrate(string subject, string text)
     {
         // After a failure, other roles may still run. A test framework rejects output of a test that has ended.
         if (!_hasEnded)
         {
-            output($"{_clock.Elapsed.TotalSeconds, 5:F1} s  {subject, -9}  {text}");
+            _output($"{_clock.Elapsed.TotalSeconds, 5:F1} s  {subject, -9}  {text}");
         }
     }
 
@@ -80,38 +75,20 @@ public abstract class MultiNodeSpec(Action<string> output)
         }
     }
 
-    /// <summary>
-    /// Returns the ActorSystem of a node, or null if the node does not run. To have its links cut, the system needs the
-    /// transport adapter <c>trttl</c>.
-    /// </summary>
-    protected internal abstract ActorSystem? FindSystem(RoleName node);
-
-    /// <summary>Returns the address of a node's ActorSystem. It is the same before and after a restart.</summary>
-    [SuppressMessage("Naming", "CA1716", Justification = "It is a keyword only in Visual Basic.")]
-    protected internal abstract Address AddressOf(RoleName node);
-
-    /// <summary>Starts a node that does not run.</summary>
-    protected internal abstract Task StartNodeAsync(RoleName node);
-
-    /// <summary>Stops a node in good order, and releases its ports and files.</summary>
-    protected internal abstract Task StopNodeAsync(RoleName node);
-
-    /// <summary>Ends a node without its shutdown steps, and releases its ports and files.</summary>
-    /// <param name="node">The node.</param>
-    /// <param name="killActors">Silences and ends the node's ActorSystem. Call it exactly once.</param>
-    protected internal abstract Task CrashNodeAsync(RoleName node, Func<Task> killActors);
+    /// <summary>Ends the scenario, because a node has died of an exception.</summary>
+    private protected void FailNode(RoleName node, Exception error) => _barriers!.FailNode(node, error);
 
     /// <summary>Starts the <see cref="InitialParticipants"/> and all that they need.</summary>
-    protected abstract Task SetUpAsync();
+    private protected abstract Task SetUpAsync();
 
     /// <summary>Ends all nodes. It also runs after a failure of <see cref="SetUpAsync"/>.</summary>
-    protected abstract Task TearDownAsync();
+    private protected abstract Task TearDownAsync();
 
     /// <summary>Returns the text that follows a failure in the output.</summary>
-    protected virtual string CollectLogs() => "";
+    private protected virtual string CollectLogs() => "";
 
     /// <summary>Starts the nodes, runs the script once for each role, side by side, and ends the nodes.</summary>
-    /// <exception cref="ScenarioException">A role has thrown, or has missed a barrier.</exception>
+    /// <exception cref="ScenarioException">A role has thrown or missed a barrier, or a node has died.</exception>
     protected async Task RunAsync(Func<Task> script)
     {
         ArgumentNullException.ThrowIfNull(script);
@@ -132,13 +109,12 @@ public abstract class MultiNodeSpec(Action<string> output)
         }
         catch
         {
-            output(CollectLogs());
+            _output(CollectLogs());
             throw;
         }
         finally
         {
             _hasEnded = true;
-            await TestConductor.WaitForFaultsAsync().ConfigureAwait(false);
             await TearDownAsync().ConfigureAwait(false);
         }
     }

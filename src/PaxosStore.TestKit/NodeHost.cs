@@ -1,9 +1,12 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Runtime.ExceptionServices;
 using Akka.Actor;
 using Akka.Cluster;
 using Akka.Hosting;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
 using PaxosStore.AkkaNet;
 using PaxosStore.Client;
 using PaxosStore.Embedded;
@@ -11,115 +14,149 @@ using PaxosStore.Embedded;
 namespace PaxosStore.TestKit;
 
 /// <summary>One life of a node, from a start to a stop or a crash. It stands in for a process.</summary>
-internal sealed class NodeHost(ApplicationNode node, StoreLink link)
+[SuppressMessage(
+    "Design",
+    "CA1001",
+    Justification = "The end of the life closes the link, and the token has no timer."
+)]
+internal sealed class NodeHost
 {
-    public const string Protocol = "akka.trttl.tcp";
+    public const string Protocol = "akka.tcp";
     public const string Hostname = "127.0.0.1";
 
+    private readonly ScenarioStore _store;
+    private readonly StoreLink _link;
+    private readonly Action<Exception?> _stopsByItself;
+    private readonly CancellationTokenSource _killed = new();
     private readonly Lock _gate = new();
-    private IHost? _host;
-    private ActorSystem? _system;
-    private Task? _end;
+    private volatile IHost? _host;
+    private volatile EmbeddedMember? _member;
+    private volatile ActorSystem? _system;
+    private volatile Task? _end;
 
-    public string StoreEndpoint => link.Endpoint;
+    /// <param name="node">The node.</param>
+    /// <param name="network">Relays the node's connections.</param>
+    /// <param name="store">The scenario's store.</param>
+    /// <param name="stopsByItself">Runs if the application ends its host, with the exception that has caused it.</param>
+    public NodeHost(ApplicationNode node, Network network, ScenarioStore store, Action<Exception?> stopsByItself)
+    {
+        Node = node;
+        _store = store;
+        _stopsByItself = stopsByItself;
+        _link = new StoreLink(socket =>
+            network.ForwardAsync(this, socket, EmbedsMember ? ScenarioStore.ClientPortOf(node) : store.Ports[0])
+        );
+    }
+
+    public ApplicationNode Node { get; }
+
+    /// <summary>Cancelled at the moment of a crash.</summary>
+    public CancellationToken Killed => _killed.Token;
+
+    public bool EmbedsMember { get; private set; }
+
+    /// <summary>Whether the node runs a member that does not serve yet, or that still waits for its vote.</summary>
+    public bool IsMemberJoining =>
+        !HasEnded && _member is { } member && (!member.Ready.IsCompleted || member.Engine.Store.Status.LacksVote);
+
+    public string StoreEndpoint => _link.Endpoint;
 
     public string? SystemName => _system?.Name;
 
     public IServiceProvider Services => _host!.Services;
 
-    public ActorSystem? RunningSystem => _system is { WhenTerminated.IsCompleted: false } system ? system : null;
+    public bool HasEnded => _killed.IsCancellationRequested || _end is { IsCompleted: true };
 
-    /// <summary>Builds the host and its ActorSystem. It blocks while Akka starts.</summary>
+    public ActorSystem? RunningSystem => HasEnded ? null : _system;
+
+    private IHostApplicationLifetime Lifetime => Services.GetRequiredService<IHostApplicationLifetime>();
+
+    /// <summary>Builds the host. Nothing runs yet.</summary>
     /// <param name="configure">Adds the application.</param>
-    public void Create(Action<HostApplicationBuilder> configure)
+    /// <param name="placement">Places the member, if the application embeds one.</param>
+    public void Build(Action<HostApplicationBuilder> configure, MemberPlacement placement)
     {
-        _host = Build(configure);
+        var builder = Host.CreateEmptyApplicationBuilder(settings: null);
+        builder.Logging.SetMinimumLevel(LogLevel.Warning);
+        configure(builder);
+        builder.Logging.AddProvider(Node.Log);
+        var services = builder.Services;
+        services.AddSingleton<IHostLifetime, NoSignals>();
+        EmbedsMember = services.Any(service => service.ServiceType == typeof(EmbeddedMember));
+        if (EmbedsMember)
+        {
+            services.PostConfigure<EmbeddedOptions>(options => placement.Place(options, this));
+        }
+        else
+        {
+            services.AddSingleton(provider => _store.CreateClient(this, provider.GetRequiredService<ILoggerFactory>()));
+            services.AddSingleton<IPaxosStoreClient>(provider => provider.GetRequiredService<PaxosStoreClient>());
+        }
+
+        _host = builder.Build();
+    }
+
+    /// <summary>Starts the member, if there is one, and the ActorSystem. It blocks while Akka starts.</summary>
+    public void Create(RelayOpener openRelay)
+    {
+        _member = Services.GetService<EmbeddedMember>();
         var akka = Services.GetService<AkkaConfigurationBuilder>()
             ?? throw new InvalidOperationException("Configure added no ActorSystem. Call builder.Services.AddAkka.");
 
         // The application has now configured Akka, so these settings replace its own.
         akka.AddSetup(new PaxosStoreSetup(Services.GetRequiredService<IPaxosStoreClient>()))
+            .AddSetup(new RelayedTransport.RelaySetup(openRelay))
             .ConfigureLoggers(loggers => loggers.ClearLoggers().AddLoggerFactory())
             .AddHocon(CreateHocon(), HoconAddMode.Prepend);
         _system = Services.GetRequiredService<ActorSystem>();
     }
 
     /// <summary>Joins the cluster, if the application has one, and starts the hosted services.</summary>
-    /// <param name="seeds">The seed nodes.</param>
-    /// <param name="stopsByItself">Runs if the application ends its host, as it does when the node is downed.</param>
-    public async Task StartAsync(IEnumerable<Address> seeds, Action stopsByItself)
+    public async Task StartAsync(IEnumerable<Address> seeds)
     {
         if (_system!.Settings.HasCluster)
         {
             Cluster.Get(_system).JoinSeedNodes(seeds);
         }
 
-        await _host!.StartAsync();
-        Services
-            .GetRequiredService<IHostApplicationLifetime>()
-            .ApplicationStopping.Register(() =>
-                EndAsync(() =>
-                {
-                    stopsByItself();
-                    return _host.StopAsync();
-                })
-            );
+        var stopping = Lifetime.ApplicationStopping;
+        try
+        {
+            await _host!.StartAsync(CancellationToken.None);
+        }
+        catch (OperationCanceledException) when (stopping.IsCancellationRequested && FindCauseOfStop() is { } cause)
+        {
+            // The failure of one service has cancelled the start of the next.
+            ExceptionDispatchInfo.Throw(cause);
+        }
+
+        stopping.Register(() => EndAsync(isByItself: true));
     }
 
     /// <summary>Stops the host as SIGTERM does.</summary>
-    public Task StopAsync() => EndAsync(() => _host!.StopAsync());
+    public Task StopAsync() => EndAsync(isByItself: false);
 
-    /// <summary>Ends the host without stopping its hosted services.</summary>
-    public Task CrashAsync(Func<Task> killActors)
+    /// <summary>Ends the host as <c>kill -9</c> does, also in the middle of a start or a stop.</summary>
+    public async Task KillAsync()
     {
-        link.Dispose();
-        return EndAsync(killActors);
-    }
-
-    /// <summary>Ends the host in whatever state it is, also in the middle of a start or a stop.</summary>
-    public Task AbortAsync()
-    {
-        link.Dispose();
-        var end = EndAsync(Terminate);
-        return Task.WhenAll(end, Terminate());
-
-        Task Terminate() => RunningSystem is { } system ? Conductor.TerminateAsync(system) : Task.CompletedTask;
-    }
-
-    private IHost Build(Action<HostApplicationBuilder> configure)
-    {
-        var builder = Host.CreateEmptyApplicationBuilder(settings: null);
-        builder.Logging.SetMinimumLevel(LogLevel.Warning);
-        configure(builder);
-        if (builder.Services.Any(service => service.ServiceType == typeof(EmbeddedMember)))
-        {
-            throw new InvalidOperationException(
-                "The scenario has a store of its own, and registers its client. Leave AddPaxosStore out of Configure."
-            );
-        }
-
-        builder.Logging.AddProvider(node.Log);
-        builder.Services.AddSingleton<IHostLifetime, NoSignals>();
-        builder.Services.AddSingleton(services => new PaxosStoreClient(
-            new PaxosStoreClientOptions
-            {
-                Endpoints = [link.Endpoint],
-                LoggerFactory = services.GetRequiredService<ILoggerFactory>(),
-            }
-        ));
-        builder.Services.AddSingleton<IPaxosStoreClient>(services => services.GetRequiredService<PaxosStoreClient>());
-        return builder.Build();
+        // Actors can't end without their PostStop, and Akka.Remote says goodbye. So the connections close first, and
+        // the member, which the application reaches without a connection, stops to serve.
+        await _killed.CancelAsync();
+        _member?.Abort();
+        await Task.WhenAll(EndAsync(isByItself: false), TerminateAsync());
     }
 
     private string CreateHocon() =>
         $$"""
+            # Akka.Remote does not find an adapter whose name contains a space.
+            akka.remote.adapters.relay = "{{typeof(RelayedTransport.Provider).FullName}},PaxosStore.TestKit"
             akka.remote.dot-netty.tcp {
               hostname = "{{Hostname}}"
               public-hostname = "{{Hostname}}"
-              port = {{node.Port}}
-              public-port = {{node.Port}}
+              port = {{Node.Port}}
+              public-port = {{Node.Port}}
               enable-ssl = off
-              applied-adapters = [trttl]
+              applied-adapters = [relay]
             }
             akka.cluster.seed-nodes = []
 
@@ -131,24 +168,100 @@ internal sealed class NodeHost(ApplicationNode node, StoreLink link)
             akka.stdout-logger-class = "{{typeof(SilentLogger).AssemblyQualifiedName}}"
             """;
 
-    /// <summary>Ends the life in the given way, unless it is already ending in another.</summary>
-    private Task EndAsync(Func<Task> end)
+    /// <summary>Returns the exception for which the application ends its host, or null.</summary>
+    private Exception? FindCauseOfStop()
+    {
+        var behavior = Services.GetRequiredService<IOptions<HostOptions>>().Value.BackgroundServiceExceptionBehavior;
+        var fault = Services
+            .GetServices<IHostedService>()
+            .OfType<BackgroundService>()
+            .Select(service => service.ExecuteTask?.Exception?.InnerException)
+            .FirstOrDefault(exception => exception is not (null or OperationCanceledException));
+        if (fault is not null && behavior == BackgroundServiceExceptionBehavior.StopHost)
+        {
+            return fault;
+        }
+
+        // A node that is downed has logged errors about its leases and links, but does not die of them.
+        var isOutOfCluster =
+            CoordinatedShutdown.Get(_system).ShutdownReason
+            is CoordinatedShutdown.ClusterDowningReason
+                or CoordinatedShutdown.ClusterLeavingReason;
+        return Node.Log.RecentFatalError ?? (isOutOfCluster ? null : Node.Log.RecentError);
+    }
+
+    /// <summary>Ends the life, unless it is already ending.</summary>
+    private Task EndAsync(bool isByItself)
     {
         lock (_gate)
         {
-            return _end ??= Task.Run(async () =>
-            {
-                using (link)
-                await using ((IAsyncDisposable?)_host)
-                {
-                    await end();
-                    if (RunningSystem is { } system)
-                    {
-                        await Conductor.TerminateAsync(system);
-                    }
-                }
-            });
+            return _end ??= Task.Run(() => RunToEndAsync(isByItself), CancellationToken.None);
         }
+    }
+
+    private async Task RunToEndAsync(bool isByItself)
+    {
+        Exception? cause = null;
+        try
+        {
+            using (_link)
+            await using ((IAsyncDisposable?)_host)
+            {
+                if (isByItself && !Killed.IsCancellationRequested)
+                {
+                    cause = FindCauseOfStop();
+                    _stopsByItself(cause);
+                }
+
+                await StopServicesAsync();
+            }
+        }
+        catch (Exception e) when (cause is null && !Killed.IsCancellationRequested)
+        {
+            // This exception would leave the application's Main.
+            _stopsByItself(e);
+        }
+        catch (Exception e)
+        {
+            // The node has already died of something else.
+            Node.Log.Add($"The end of the host has thrown {e}");
+        }
+
+        await (_member?.Released ?? Task.CompletedTask);
+    }
+
+    private async Task StopServicesAsync()
+    {
+        try
+        {
+            if (!Killed.IsCancellationRequested)
+            {
+                Lifetime.StopApplication();
+                await _host!.StopAsync(CancellationToken.None);
+            }
+        }
+        finally
+        {
+            await TerminateAsync();
+            await (_member?.DisposeAsync() ?? ValueTask.CompletedTask);
+        }
+    }
+
+    /// <summary>Ends the ActorSystem without any task of its coordinated shutdown, whatever its settings are.</summary>
+    private Task TerminateAsync()
+    {
+        if (_system is not ExtendedActorSystem { WhenTerminated.IsCompleted: false } system)
+        {
+            return Task.CompletedTask;
+        }
+
+        // ActorSystem.Terminate would run the coordinated shutdown, and so would Akka.Cluster when its actors stop.
+        // That shutdown runs only once, so starting it at its last phase uses it up.
+        _ = CoordinatedShutdown
+            .Get(system)
+            .Run(CoordinatedShutdown.UnknownReason.Instance, CoordinatedShutdown.PhaseActorSystemTerminate);
+        system.Guardian.Stop();
+        return system.WhenTerminated;
     }
 
     /// <summary>Akka would print each shutdown to the console, after its own loggers have stopped.</summary>

@@ -1,14 +1,29 @@
+using System.Diagnostics;
 using System.Globalization;
 using Microsoft.Extensions.Logging;
 
 namespace PaxosStore.TestKit;
 
-/// <summary>Keeps the last log messages of a node, for the report of a failure.</summary>
+/// <summary>Keeps the last log messages and exceptions of a node, for the report of a failure.</summary>
 internal sealed class NodeLog : ILoggerProvider, ILogger
 {
     private const int MaxLines = 40;
 
+    // Akka logs this when an exception has escalated through all supervisors, and then ends the ActorSystem.
+    private const string GuardianFailed = "Guardian failed";
+
+    // An application that catches an exception, logs it and ends its host does all that within this time.
+    private static readonly TimeSpan MaxCauseAge = TimeSpan.FromSeconds(5);
+
     private readonly Queue<string> _lines = new();
+    private volatile LoggedError? _error;
+    private volatile LoggedError? _fatalError;
+
+    /// <summary>The last exception that was logged as an error just now, except those of lost connections.</summary>
+    public Exception? RecentError => _error?.IfRecent();
+
+    /// <summary>The last exception that was logged as critical just now, or that has ended the ActorSystem.</summary>
+    public Exception? RecentFatalError => _fatalError?.IfRecent();
 
     public ILogger CreateLogger(string categoryName) => this;
 
@@ -25,16 +40,39 @@ internal sealed class NodeLog : ILoggerProvider, ILogger
         Func<TState, Exception?, string> formatter
     )
     {
+        var message = formatter(state, exception);
+        Add($"{logLevel}: {message} {exception?.GetBaseException().Message}");
+        if (logLevel < LogLevel.Error || exception is null || IsOfRemoting(exception))
+        {
+            return;
+        }
+
+        _error = new LoggedError(exception, Stopwatch.GetTimestamp());
+        if (logLevel == LogLevel.Critical || message.Contains(GuardianFailed, StringComparison.Ordinal))
+        {
+            _fatalError = _error;
+        }
+    }
+
+    public void Add(string text)
+    {
         var time = DateTime.UtcNow.ToString("HH:mm:ss.f", CultureInfo.InvariantCulture);
-        var line = $"{time} {logLevel}: {formatter(state, exception)} {exception?.GetBaseException().Message}";
         lock (_lines)
         {
-            _lines.Enqueue(line.TrimEnd());
+            _lines.Enqueue($"{time} {text}".TrimEnd());
             if (_lines.Count > MaxLines)
             {
                 _lines.Dequeue();
             }
         }
+    }
+
+    /// <summary>Marks a start of the node. The errors of its previous life are no cause of its next stop.</summary>
+    public void BeginLife()
+    {
+        _error = null;
+        _fatalError = null;
+        Add("The node starts.");
     }
 
     // The log outlives each host of its node.
@@ -46,5 +84,13 @@ internal sealed class NodeLog : ILoggerProvider, ILogger
         {
             return string.Join('\n', _lines);
         }
+    }
+
+    private static bool IsOfRemoting(Exception exception) =>
+        exception.GetType().Assembly == typeof(Akka.Remote.RemoteSettings).Assembly;
+
+    private sealed record LoggedError(Exception Exception, long Timestamp)
+    {
+        public Exception? IfRecent() => Stopwatch.GetElapsedTime(Timestamp) < MaxCauseAge ? Exception : null;
     }
 }

@@ -3,7 +3,6 @@ using Akka.Actor;
 using Akka.Cluster.Hosting;
 using Akka.Hosting;
 using Akka.TestKit;
-using Akka.TestKit.Xunit2;
 using Microsoft.Extensions.Hosting;
 using PaxosStore.AkkaNet;
 using PaxosStore.AkkaNet.Messages;
@@ -19,9 +18,9 @@ namespace PaxosStore.MultiNode.Tests;
 [Trait("Kind", "Scenario")]
 public sealed class FacadePartitionSpec(ITestOutputHelper output) : ApplicationSpec(output.WriteLine)
 {
-    private const string Hocon = """
+    private const string Hocon = $"""
         akka.cluster.downing-provider-class = ""
-        akka.test.testkit.startup-timeout = 60s
+        {Probes.Hocon}
         """;
 
     private readonly ConcurrentDictionary<RoleName, CompareAndSetReply> _claims = new();
@@ -67,11 +66,9 @@ public sealed class FacadePartitionSpec(ITestOutputHelper output) : ApplicationS
     private ActorSelection FacadeOf(RoleName node) =>
         Node.System.ActorSelection(Facade.Path.ToStringWithAddress(AddressOf(node)));
 
-    private TestProbe CreateTestProbe() => new(Node.System, new XunitAssertions());
-
     private async Task<TestProbe> SubscribeAsync(string key)
     {
-        var probe = CreateTestProbe();
+        var probe = Probes.Create(Node.System);
         probe.Send(Facade, new Subscribe(key));
         await probe.ExpectMsgAsync<Subscribed>(MaxWait);
         return probe;
@@ -79,7 +76,9 @@ public sealed class FacadePartitionSpec(ITestOutputHelper output) : ApplicationS
 
     private async Task ClaimAsync(string key)
     {
-        var reply = await Facade.AskAsync(new CompareAndSet(key, ExpectedRevision: 0, Myself.Name), MaxWait);
+        var probe = Probes.Create(Node.System);
+        probe.Send(Facade, new CompareAndSet(key, ExpectedRevision: 0, Myself.Name));
+        var reply = await probe.ExpectMsgAsync<CompareAndSetReply>(MaxWait);
         _claims[Myself] = reply;
         Log($"asks its facade to create {key}, and {(reply.Succeeded ? "wins" : "loses")}");
     }
@@ -99,7 +98,7 @@ public sealed class FacadePartitionSpec(ITestOutputHelper output) : ApplicationS
         var facade = await FacadeOf(node).ResolveOne(MaxWait);
         for (var i = 0; i < 10; i++)
         {
-            var probe = CreateTestProbe();
+            var probe = Probes.Create(Node.System);
             probe.Send(facade, new Subscribe($"key/{i}"));
             probe.Send(facade, new Put($"key/{i}", "value"));
             await probe.ExpectMsgAsync<Subscribed>(MaxWait);

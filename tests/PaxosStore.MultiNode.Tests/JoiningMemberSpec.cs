@@ -1,9 +1,12 @@
+using PaxosStore.AkkaNet.Messages;
+using PaxosStore.Client;
+using PaxosStore.Testing.Processes;
 using Xunit.Abstractions;
 
 namespace PaxosStore.MultiNode.Tests;
 
 /// <summary>The members take a snapshot every few dozen writes, so a new member needs one to catch up.</summary>
-public sealed class JoiningMemberSpec(ITestOutputHelper output) : StoreSpec(output, "snapshot-count = 40")
+public sealed class JoiningMemberSpec(ITestOutputHelper output) : StoreSpec(output, ("snapshot-count", "40"))
 {
     private int _written;
     private volatile bool _isDone;
@@ -46,7 +49,7 @@ public sealed class JoiningMemberSpec(ITestOutputHelper output) : StoreSpec(outp
         Log("begins to write without a pause");
         while (!_isDone)
         {
-            await Cluster.PutAsync(Myself.Name, $"w{_written}", $"{_written}");
+            await RequestAsync(new Put($"w/{_written:D9}", $"{_written}"));
             Interlocked.Increment(ref _written);
         }
     }
@@ -55,40 +58,44 @@ public sealed class JoiningMemberSpec(ITestOutputHelper output) : StoreSpec(outp
     private async Task AwaitWritesAsync(Task writing)
     {
         var goal = Volatile.Read(ref _written) + 100;
-        await Cluster.EventuallyAsync($"{goal} writes", () => Volatile.Read(ref _written) >= goal || writing.IsFaulted);
+        await Poll.UntilAsync($"{goal} writes", () => Volatile.Read(ref _written) >= goal || writing.IsFaulted);
         Assert.Null(writing.Exception);
     }
 
     private async Task JoinAsync(RoleName via, int voters)
     {
         Log($"is added through {via}, and starts with an empty directory");
-        await Cluster.JoinAsync(Myself.Name, via.Name);
-        await Cluster.VotesAsync(Myself.Name, voters);
-        Log($"has caught up, and is one of {voters} voters");
+        await MemberOf(via).Admin.AddMemberAsync(PeerUrlOf(Myself), false, CancellationToken.None);
+        await TestConductor.StartAsync(Myself);
+        await AwaitStoreAsync();
+        await AwaitConditionAsync($"it is one of {voters} voters", () =>
+            Member.Store.Status.Members.Count(member => !member.IsNonVoting) == voters
+        );
     }
 
     private async Task RemoveAsync(RoleName role)
     {
-        await Member.Admin.RemoveMemberAsync(Cluster[role.Name].Store.Status.MemberId, Cluster.End);
-        Assert.Contains(
-            "was removed from the cluster",
-            await Cluster.FailureAsync(role.Name),
-            StringComparison.Ordinal
+        var id = MemberOf(role).Store.Status.MemberId;
+        Log($"removes {role}");
+        var death = await ExpectDeathAsync(role, async () =>
+            await Member.Admin.RemoveMemberAsync(id, CancellationToken.None)
         );
-        await StopNodeAsync(role);
-        Log($"removes {role}, which stops by itself");
+        Assert.Contains("was removed from the cluster", death.Message, StringComparison.Ordinal);
     }
 
     private Task ExpectNamesAsync() =>
-        Cluster.EventuallyAsync("the member list has all names", () =>
+        Poll.UntilAsync("the member list has all names", () =>
             Member.Store.Status.Members.Select(member => new RoleName(member.Name)).ToHashSet().SetEquals(Roles)
         );
 
     private async Task ExpectAllWritesAsync()
     {
         var acknowledged = Volatile.Read(ref _written);
-        await Cluster.GetAsync(Myself.Name, "w0");
-        Assert.All(Enumerable.Range(0, acknowledged), i => Assert.Equal($"{i}", Cluster.Local(Myself.Name, $"w{i}")));
+        var list = await RequestAsync(new ListEntries(KeyRange.Prefix("w/"), Limit: acknowledged));
+        Assert.Equal(
+            Enumerable.Range(0, acknowledged).Select(i => $"{i}"),
+            list.Entries.Select(entry => entry.Value.ToString())
+        );
         Log($"has all {acknowledged} acknowledged writes");
     }
 }

@@ -2,13 +2,14 @@ using Xunit.Abstractions;
 
 namespace PaxosStore.MultiNode.Tests;
 
-public sealed class LostMajoritySpec(ITestOutputHelper output) : StoreSpec(output, "request-timeout = 2s")
+public sealed class LostMajoritySpec(ITestOutputHelper output) : StoreSpec(output, ("request-timeout", "2s"))
 {
     [Fact]
     [Trait("Suite", "Long")]
     public Task A_minority_rejects_requests_until_a_quorum_is_restored() =>
         RunAsync(async () =>
         {
+            await AwaitStoreAsync();
             await RunOnAsync(() => PutAsync("color", "red"), First);
             await EnterBarrierAsync("written");
 
@@ -28,8 +29,8 @@ public sealed class LostMajoritySpec(ITestOutputHelper output) : StoreSpec(outpu
 
     private Task ExpectStaleReadAsync()
     {
-        Assert.Equal("red", Cluster.Local(Myself.Name, "color"));
-        Assert.Null(Cluster.Local(Myself.Name, "without-quorum"));
+        Assert.Equal("red", ReadLocally("color"));
+        Assert.Null(ReadLocally("without-quorum"));
         Log("still answers a serializable read with color = red");
         return Task.CompletedTask;
     }

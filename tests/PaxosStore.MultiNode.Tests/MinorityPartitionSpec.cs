@@ -3,7 +3,7 @@ using Direction = Akka.Remote.Transport.ThrottleTransportAdapter.Direction;
 
 namespace PaxosStore.MultiNode.Tests;
 
-public sealed class MinorityPartitionSpec(ITestOutputHelper output) : StoreSpec(output, "request-timeout = 2s")
+public sealed class MinorityPartitionSpec(ITestOutputHelper output) : StoreSpec(output, ("request-timeout", "2s"))
 {
     [Fact]
     public Task An_isolated_leader_serves_no_stale_reads_and_catches_up_later() => IsolateLeaderAsync(Direction.Both);

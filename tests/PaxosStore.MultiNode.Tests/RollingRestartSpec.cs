@@ -1,10 +1,11 @@
-using PaxosStore.Kv.Keys;
+using PaxosStore.AkkaNet.Messages;
+using PaxosStore.Client;
 using Xunit.Abstractions;
 
 namespace PaxosStore.MultiNode.Tests;
 
 /// <summary>The members take a snapshot every few dozen writes, so each restarts from a truncated log.</summary>
-public sealed class RollingRestartSpec(ITestOutputHelper output) : StoreSpec(output, "snapshot-count = 40")
+public sealed class RollingRestartSpec(ITestOutputHelper output) : StoreSpec(output, ("snapshot-count", "40"))
 {
     private const int Writes = 20;
 
@@ -36,13 +37,28 @@ public sealed class RollingRestartSpec(ITestOutputHelper output) : StoreSpec(out
 
     private async Task TruncateLogsAsync()
     {
-        var count = await Cluster.FillUntilTruncatedAsync(Myself.Name);
-        Log($"writes {count} keys, until every member has a snapshot and has truncated its log");
+        await AwaitStoreAsync();
+
+        // A member deletes only whole files of its journal, which hold 8 MiB.
+        var value = new string('x', 64 << 10);
+        await AwaitConditionAsync("every member has a snapshot, and has truncated its log", async () =>
+        {
+            for (var i = 0; i < Writes; i++)
+            {
+                await RequestAsync(new Put("filler", value));
+            }
+
+            return Roles.All(role => InProcessCluster.IsTruncated(DirectoryOf(NodeOf(role)), Journals));
+        });
     }
 
     private async Task WriteAsync(string phase)
     {
-        await Cluster.FillAsync(Myself.Name, $"round/{phase}/{Myself}/", Writes);
+        for (var i = 0; i < Writes; i++)
+        {
+            await RequestAsync(new Put($"round/{phase}/{Myself}/{i}", $"{i}"));
+        }
+
         Log($"writes {Writes} keys");
     }
 
@@ -50,11 +66,9 @@ public sealed class RollingRestartSpec(ITestOutputHelper output) : StoreSpec(out
     {
         // In each round, two members write during the stop and one after it.
         var expected = Roles.Count * 3 * Writes;
-        await Cluster.GetAsync(Myself.Name, "k0");
-        Assert.Equal(expected, Member.Store.View.Range(new RangeOp(Commands.Prefix("round/"))).Count);
-        Assert.Contains(Cluster.LogOf(Myself.Name), line =>
-            line.StartsWith("snapshot loaded", StringComparison.Ordinal)
-        );
+        var list = await RequestAsync(new ListEntries(KeyRange.Prefix("round/"), Limit: 2 * expected));
+        Assert.Equal(expected, list.Entries.Count);
+        Assert.True(HasLogged(Myself, "snapshot loaded"));
         Log($"has all {expected} keys that were written during the restarts");
     }
 }

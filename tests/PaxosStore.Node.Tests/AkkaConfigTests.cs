@@ -14,7 +14,7 @@ public sealed class AkkaConfigTests
     [InlineData(Role.Acceptor)]
     public void The_resource_deploys_a_role_under_its_name(Role role)
     {
-        var deployments = AkkaConfig.For(TestMember.Settings(), throttler: false).GetConfig("akka.actor.deployment");
+        var deployments = AkkaConfig.For(TestMember.Settings()).GetConfig("akka.actor.deployment");
 
         var path = $"/{AkkaNames.RootActor}/{Routes.GetActorName(role)}";
         Assert.Equal("akka.inline", deployments.GetString($"\"{path}\".dispatcher"));
@@ -64,7 +64,7 @@ public sealed class AkkaConfigTests
     [InlineData("akka.remote.use-passive-connections = false")]
     [InlineData("akka.remote.handshake-timeout = 20s")]
     [InlineData("akka.actor.deployment { /workers { router = round-robin-pool } }")]
-    public void A_setting_that_works_is_accepted(string hocon) => AkkaConfig.Check(With(hocon), throttler: false);
+    public void A_setting_that_works_is_accepted(string hocon) => AkkaConfig.Check(With(hocon));
 
     [Fact]
     public async Task A_setting_that_Akka_rejects_is_reported_with_its_reason()

@@ -14,8 +14,7 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Testing;
 
 /// <summary>
-/// A cluster in this process. Each member is an ActorSystem with real remoting and a real disk. A test drives it
-/// directly, or through the roles of a multi-node scenario.
+/// A cluster in this process. Each member is an ActorSystem with real remoting and a real disk.
 /// </summary>
 internal sealed class InProcessCluster : IAsyncDisposable
 {
@@ -31,9 +30,6 @@ internal sealed class InProcessCluster : IAsyncDisposable
 
     /// <param name="common">The <c>paxosstore</c> HOCON section for every member.</param>
     public InProcessCluster(string common = "") => _common = common;
-
-    /// <summary>Whether the members run with Akka's throttler, which can cut their links.</summary>
-    public bool HasThrottler { get; init; }
 
     /// <summary>Gets the Paxos messages of all members, or null for no trace.</summary>
     public FakeLogger? Trace { get; init; }
@@ -126,13 +122,7 @@ internal sealed class InProcessCluster : IAsyncDisposable
 
         var log = _logs.GetOrAdd(name, _ => new FakeLogger());
         var backups = _backups[name] = schedule is null ? null : new ScheduledBackups(schedule, log);
-        var member = PaxosMember.Start(
-            adjust?.Invoke(settings) ?? settings,
-            log,
-            HasThrottler,
-            backups: backups,
-            trace: Trace
-        );
+        var member = PaxosMember.Start(adjust?.Invoke(settings) ?? settings, log, backups: backups, trace: Trace);
         backups?.Start(member);
         return _members[name] = member;
     }
@@ -357,10 +347,13 @@ internal sealed class InProcessCluster : IAsyncDisposable
         );
 
     /// <summary>Whether the member has truncated the beginning of its journal.</summary>
-    public bool IsTruncated(string name) =>
-        Journals.UsesSql
-            ? !File.ReadLines(Path.Combine(DirectoryOf(name), DataDirectory.IdentityName)).Contains("deleted-through=0")
-            : !File.Exists(Path.Combine(JournalOf(name), "0000000000000001.votes"));
+    public bool IsTruncated(string name) => IsTruncated(DirectoryOf(name), Journals);
+
+    /// <summary>Whether the member of a data directory has truncated the beginning of its journal.</summary>
+    public static bool IsTruncated(string directory, Journals journals) =>
+        journals.UsesSql
+            ? !File.ReadLines(Path.Combine(directory, DataDirectory.IdentityName)).Contains("deleted-through=0")
+            : !File.Exists(Path.Combine(DataDirectory.GetJournalPath(directory), "0000000000000001.votes"));
 
     public string JournalOf(string name) => DataDirectory.GetJournalPath(DirectoryOf(name));
 

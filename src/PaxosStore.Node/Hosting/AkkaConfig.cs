@@ -19,7 +19,6 @@ internal static class AkkaConfig
     /// <param name="settings">The member's settings.</param>
     /// <param name="log">Receives the log of Akka and of the transport.</param>
     /// <param name="tls">TLS between peers; null = none.</param>
-    /// <param name="throttler">Adds Akka's adapter with which tests cut links.</param>
     /// <param name="directory">Holds the journal of files.</param>
     /// <param name="metrics">Counts the bytes between members.</param>
     /// <param name="links">Carries the data that Akka.Remote does not.</param>
@@ -28,17 +27,16 @@ internal static class AkkaConfig
         MemberSettings settings,
         ILogger log,
         PeerTls? tls = null,
-        bool throttler = false,
         DataDirectory? directory = null,
         MemberMetrics? metrics = null,
         PeerLinks? links = null,
         IJournalWriter? journal = null
     )
     {
-        var config = For(settings, throttler);
+        var config = For(settings);
         var setup = ActorSystemSetup.Create(
             PeerLinkLog.Hide(new LogFilterBuilder()).Build(),
-            new MemberSetup(tls, log, metrics) { Links = links }
+            new MemberSetup(tls, log, metrics) { Links = links, DialPeer = settings.DialPeer }
         );
         if (journal is not null)
         {
@@ -59,9 +57,7 @@ internal static class AkkaConfig
     /// </summary>
     public static ActorSystem StartLocal(MemberSettings settings, IJournalDatabase sql)
     {
-        var local = ConfigurationFactory
-            .ParseString("akka.actor.provider = local")
-            .WithFallback(For(settings, throttler: false));
+        var local = ConfigurationFactory.ParseString("akka.actor.provider = local").WithFallback(For(settings));
         var (config, setup) = sql.AddPlugin(
             local,
             ActorSystemSetup.Create(new MemberSetup(tls: null, NullLogger.Instance, metrics: null))
@@ -73,19 +69,18 @@ internal static class AkkaConfig
         ActorSystem.Create(AkkaNames.SystemName, setup.And(BootstrapSetup.Create().WithConfig(config)));
 
     /// <summary>Combines the user's overrides, the keys that follow from the settings, and <c>akka.conf</c>.</summary>
-    internal static Config For(MemberSettings settings, bool throttler) =>
-        settings.AkkaOverrides.WithFallback(GetOwn(settings, throttler));
+    internal static Config For(MemberSettings settings) => settings.AkkaOverrides.WithFallback(GetOwn(settings));
 
     /// <inheritdoc cref="AkkaOverrides.Check"/>
-    public static void Check(MemberSettings settings, bool throttler)
+    public static void Check(MemberSettings settings)
     {
         if (settings.AkkaOverrides.HasPath("akka"))
         {
-            AkkaOverrides.Check(settings.AkkaOverrides, GetOwn(settings, throttler));
+            AkkaOverrides.Check(settings.AkkaOverrides, GetOwn(settings));
         }
     }
 
-    private static Config GetOwn(MemberSettings settings, bool throttler)
+    private static Config GetOwn(MemberSettings settings)
     {
         var tickMs = Math.Clamp((int)(settings.ElectionTimeout / 3).TotalMilliseconds, 10, 500);
         var checksMessages = settings.AkkaOverrides.GetBoolean("akka.actor.serialize-messages");
@@ -97,7 +92,7 @@ internal static class AkkaConfig
             # A connection that a proxy has reset must return within the election timeout.
             akka.remote.retry-gate-closed-for = {{tickMs / 2}}ms
             akka.remote.peers {
-              applied-adapters = [{{(throttler ? "trttl" : "")}}]
+              applied-adapters = []
               hostname = "{{settings.ListenPeerUrl.Host}}"
               port = {{settings.ListenPeerUrl.Port}}
               public-hostname = "{{settings.AdvertisePeerUrl.Host}}"

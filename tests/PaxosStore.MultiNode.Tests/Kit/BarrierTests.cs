@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using Akka.Actor;
 using Microsoft.Extensions.Time.Testing;
 using PaxosStore.Testing.Processes;
 using Xunit.Abstractions;
@@ -13,7 +12,7 @@ public sealed class BarrierTests(ITestOutputHelper output) : MultiNodeSpec(outpu
 
     protected override IReadOnlyList<RoleName> Roles => [First, Second];
 
-    protected override TimeProvider Time => _time;
+    private protected override TimeProvider Time => _time;
 
     [Fact]
     public async Task Roles_run_side_by_side_and_none_passes_a_barrier_early()
@@ -109,19 +108,9 @@ public sealed class BarrierTests(ITestOutputHelper output) : MultiNodeSpec(outpu
         GeneratedSection.Verify("docs/internals/scenarios.md", "example", $"```csharp\n{example}```\n");
     }
 
-    protected override Task SetUpAsync() => Task.CompletedTask;
+    private protected override Task SetUpAsync() => Task.CompletedTask;
 
-    protected override Task TearDownAsync() => Task.CompletedTask;
-
-    protected override ActorSystem? FindSystem(RoleName node) => null;
-
-    protected override Address AddressOf(RoleName node) => throw new NotSupportedException();
-
-    protected override Task StartNodeAsync(RoleName node) => throw new NotSupportedException();
-
-    protected override Task StopNodeAsync(RoleName node) => throw new NotSupportedException();
-
-    protected override Task CrashNodeAsync(RoleName node, Func<Task> killActors) => throw new NotSupportedException();
+    private protected override Task TearDownAsync() => Task.CompletedTask;
 
     private async Task<string> FailureOfAsync(Func<Task> script) =>
         (await Assert.ThrowsAsync<ScenarioException>(() => RunAsync(script))).Message;

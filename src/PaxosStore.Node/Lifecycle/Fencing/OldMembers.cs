@@ -64,9 +64,16 @@ public sealed record OldMembers
             ?? FindBetterSurvivor(answers, request.SurvivorSlot);
     }
 
-    internal static async Task<OldMembers> AskAsync(BackupOrigin origin, PeerTls? tls, CancellationToken cancellation)
+    internal static async Task<OldMembers> AskAsync(
+        BackupOrigin origin,
+        PeerTls? tls,
+        CancellationToken cancellation,
+        PeerDialer? dial = null
+    )
     {
-        var calls = origin.Members.Select(member => GreetingCall.MakeAsync(member.PeerUrl, null, tls, cancellation));
+        var calls = origin.Members.Select(member =>
+            GreetingCall.MakeAsync(member.PeerUrl, null, tls, cancellation, dial)
+        );
         return new OldMembers(origin, await Task.WhenAll(calls).ConfigureAwait(false));
     }
 

@@ -83,7 +83,7 @@ internal sealed class SplitBrainGuard(
         }
 
         var listening = Task.Delay(1.5 * CallInterval, stopping);
-        var old = await OldMembers.AskAsync(origin, tls, stopping).ConfigureAwait(false);
+        var old = await OldMembers.AskAsync(origin, tls, stopping, context.Settings.DialPeer).ConfigureAwait(false);
         await listening.ConfigureAwait(false);
         lock (_gate)
         {
@@ -159,7 +159,9 @@ internal sealed class SplitBrainGuard(
 
     private async Task CallAsync(string url, Greeting greeting)
     {
-        var call = await GreetingCall.MakeAsync(url, greeting, tls, stopping).ConfigureAwait(false);
+        var call = await GreetingCall
+            .MakeAsync(url, greeting, tls, stopping, context.Settings.DialPeer)
+            .ConfigureAwait(false);
         lock (_gate)
         {
             _calling.Remove(url);

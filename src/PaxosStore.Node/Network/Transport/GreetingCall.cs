@@ -40,11 +40,13 @@ internal sealed record GreetingCall(string PeerUrl)
     /// <param name="greeting">The caller's greeting; null if it has no cluster.</param>
     /// <param name="tls">The caller's certificates; null if it has none.</param>
     /// <param name="cancellation">Ends the call with an exception.</param>
+    /// <param name="dial">Opens the connection; null for the operating system's network.</param>
     public static async Task<GreetingCall> MakeAsync(
         string peerUrl,
         Greeting? greeting,
         PeerTls? tls,
-        CancellationToken cancellation
+        CancellationToken cancellation,
+        PeerDialer? dial = null
     )
     {
         var call = new GreetingCall(peerUrl);
@@ -60,7 +62,8 @@ internal sealed record GreetingCall(string PeerUrl)
         try
         {
             limit.CancelAfter(ConnectTimeout);
-            using var socket = await Dialer.ConnectAsync(url.DnsSafeHost, url.Port, limit.Token).ConfigureAwait(false);
+            dial ??= Dialer.ConnectAsync;
+            using var socket = await dial(url.DnsSafeHost, url.Port, limit.Token).ConfigureAwait(false);
             limit.CancelAfter(AnswerTimeout);
             await using var connection = new NetworkStream(socket);
             var stream = MemberSettings.IsTls(url)

@@ -17,4 +17,6 @@ internal sealed class MemberSetup(PeerTls? tls, ILogger log, MemberMetrics? metr
     public MemberMetrics? Metrics => metrics;
 
     public PeerLinks? Links { get; init; }
+
+    public PeerDialer DialPeer { get; init; } = Dialer.ConnectAsync;
 }

@@ -25,6 +25,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
 
     private readonly PeerTls? _tls;
     private readonly PeerLinks? _links;
+    private readonly PeerDialer _dial;
     private readonly ILogger _log;
     private readonly LogThrottle _logThrottle = new(TimeProvider.System);
     private readonly CancellationTokenSource _closing = new();
@@ -42,6 +43,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
         var setup = system.Settings.Setup.Get<MemberSetup>().Value;
         _tls = setup.Tls;
         _links = setup.Links;
+        _dial = setup.DialPeer;
         _log = setup.Log;
         SchemeIdentifier = _tls is null ? "tcp" : "ssl.tcp";
         MaximumPayloadBytes = PeerConnection.MaxFrameBytes;
@@ -69,9 +71,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
         {
             using var limit = CancellationTokenSource.CreateLinkedTokenSource(_closing.Token);
             limit.CancelAfter(MaxWait);
-            socket = await Dialer
-                .ConnectAsync(remoteAddress.Host, remoteAddress.Port!.Value, limit.Token)
-                .ConfigureAwait(false);
+            socket = await _dial(remoteAddress.Host, remoteAddress.Port!.Value, limit.Token).ConfigureAwait(false);
             var stream = await SecureAsync(socket, remoteAddress, limit.Token).ConfigureAwait(false);
             await PeerPreface.WriteAsync(stream, _process, limit.Token).ConfigureAwait(false);
             var connection = Open(socket, stream, remoteAddress, OnOutboundClosed);
@@ -193,9 +193,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
         limit.CancelAfter(maxWait);
         try
         {
-            using var socket = await Dialer
-                .ConnectAsync(peer.Host, peer.Port!.Value, limit.Token)
-                .ConfigureAwait(false);
+            using var socket = await _dial(peer.Host, peer.Port!.Value, limit.Token).ConfigureAwait(false);
             await using var stream = await SecureAsync(socket, peer, limit.Token).ConfigureAwait(false);
             return (await PeerPreface.CheckLivenessAsync(stream, limit.Token).ConfigureAwait(false), false);
         }
