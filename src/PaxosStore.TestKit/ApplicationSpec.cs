@@ -183,7 +183,15 @@ public abstract class ApplicationSpec : MultiNodeSpec
             await Task.WhenAll(_nodes.Values.Select(node => node.Host?.KillAsync() ?? Task.CompletedTask));
         }
 
-        _directory?.Delete(recursive: true);
+        try
+        {
+            _directory?.Delete(recursive: true);
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            // On Windows, a file that the application has left open must not replace the scenario's result.
+            Print($"The directory {_directory} stays: {e.Message}");
+        }
     }
 
     private protected sealed override string CollectLogs() =>

@@ -75,6 +75,9 @@ public abstract class MultiNodeSpec
         }
     }
 
+    /// <summary>Adds a line to the output, also after the script has ended.</summary>
+    private protected void Print(string text) => _output(text);
+
     /// <summary>Ends the scenario, because a node has died of an exception.</summary>
     private protected void FailNode(RoleName node, Exception error) => _barriers!.FailNode(node, error);
 

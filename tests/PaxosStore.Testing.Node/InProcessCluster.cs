@@ -65,9 +65,6 @@ internal sealed class InProcessCluster : IAsyncDisposable
         return this;
     }
 
-    /// <summary>Returns a member, or null if it does not run.</summary>
-    public PaxosMember? Find(string name) => _members.GetValueOrDefault(name);
-
     public string NameOf(PaxosMember member) => _members.Single(entry => entry.Value == member).Key;
 
     public string DirectoryOf(string name) => Path.Combine(_root, name);

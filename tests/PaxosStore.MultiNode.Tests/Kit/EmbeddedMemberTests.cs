@@ -21,7 +21,7 @@ public sealed class EmbeddedMemberTests(ITestOutputHelper output) : ApplicationS
 
     [Fact]
     [Trait("Suite", "Long")]
-    public async Task The_kit_runs_a_member_with_the_paths_of_production_and_a_crash_releases_no_lock()
+    public async Task The_kit_runs_a_member_with_the_paths_of_production_and_its_crash_is_no_clean_stop()
     {
         var production = Path.Combine(Path.GetTempPath(), $"absent-{Guid.NewGuid():N}");
         _configure = options =>
@@ -38,7 +38,13 @@ public sealed class EmbeddedMemberTests(ITestOutputHelper output) : ApplicationS
         {
             var held = await ClientOf(First).LockAsync("job", new LeaseOptions { TimeToLive = 2 * MaxWait });
             await Node.System.ActorOf(Props.Create(() => new Holder(held))).Ask(new Identify(null), MaxWait);
-            await TestConductor.RestartAsync(First);
+
+            // A clean stop would record the end of the journal in this file.
+            var identity = Path.Combine(Node.Directory, "member", "identity");
+            var before = await File.ReadAllTextAsync(identity);
+            await TestConductor.CrashAsync(First);
+            Assert.Equal(before, await File.ReadAllTextAsync(identity));
+            await TestConductor.StartAsync(First);
 
             using var outsider = new PaxosStoreClient(new PaxosStoreClientOptions { Endpoints = [Node.StoreEndpoint] });
             await AwaitStoreAsync();
