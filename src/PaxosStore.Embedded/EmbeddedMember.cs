@@ -80,7 +80,7 @@ public sealed class EmbeddedMember : IAsyncDisposable, IDisposable
             }
         );
 
-    /// <summary>Makes the disposal resemble a crash: the member stops to serve at once, and hands nothing over.</summary>
+    /// <summary>Makes the disposal resemble a crash: the member goes silent at once, and hands nothing over.</summary>
     internal void Abort()
     {
         _member.Abort();

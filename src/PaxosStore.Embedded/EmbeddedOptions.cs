@@ -51,6 +51,6 @@ public sealed class EmbeddedOptions
     /// </summary>
     public IDictionary<string, string> Settings { get; } = new Dictionary<string, string>();
 
-    /// <summary>Changes the settings after they were checked. The test kit moves a member's files and ports so.</summary>
+    /// <summary>Changes the checked settings. The test kit uses it to move a member's files and ports.</summary>
     internal Func<MemberSettings, MemberSettings> Adjust { get; set; } = settings => settings;
 }

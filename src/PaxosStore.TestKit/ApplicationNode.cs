@@ -3,7 +3,7 @@ using Akka.Actor;
 
 namespace PaxosStore.TestKit;
 
-/// <summary>The node of one role. It keeps its ports and files across restarts, and gets a new host each time.</summary>
+/// <summary>The node of one role. A restart keeps its ports and files, and gives it a new host.</summary>
 [SuppressMessage("Design", "CA1001", Justification = "The log holds no resource.")]
 public sealed class ApplicationNode
 {

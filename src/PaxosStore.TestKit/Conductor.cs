@@ -64,7 +64,7 @@ public sealed class Conductor
         return ChangeNetworkAsync(story, [.. left, .. right], network => network.Cut(links));
     }
 
-    /// <summary>Restores all links between nodes. As with TCP, the data that a cut has held back may arrive now.</summary>
+    /// <summary>Restores all links between nodes. As with TCP, delayed data may arrive now.</summary>
     public Task HealAsync() =>
         ChangeNetworkAsync("restores all links between nodes", [], network => network.RestoreAll());
 
@@ -75,7 +75,7 @@ public sealed class Conductor
             network.Cut(LinksOf(node, target, direction))
         );
 
-    /// <summary>Ends a <see cref="BlackholeAsync"/>. As with TCP, the data that it has held back may arrive now.</summary>
+    /// <summary>Ends a <see cref="BlackholeAsync"/>. As with TCP, delayed data may arrive now.</summary>
     /// <exception cref="ArgumentException">Both roles are the same.</exception>
     public Task PassThroughAsync(RoleName node, RoleName target, Direction direction = Direction.Both) =>
         ChangeNetworkAsync($"restores the link {Describe(node, target, direction)}", [node, target], network =>

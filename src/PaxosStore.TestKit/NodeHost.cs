@@ -37,7 +37,7 @@ internal sealed class NodeHost
     /// <param name="node">The node.</param>
     /// <param name="network">Relays the node's connections.</param>
     /// <param name="store">The scenario's store.</param>
-    /// <param name="stopsByItself">Runs if the application ends its host, with the exception that has caused it.</param>
+    /// <param name="stopsByItself">Runs if the application ends its host, with the exception that caused it.</param>
     public NodeHost(ApplicationNode node, Network network, ScenarioStore store, Action<Exception?> stopsByItself)
     {
         Node = node;
@@ -140,7 +140,7 @@ internal sealed class NodeHost
     public async Task KillAsync()
     {
         // Actors can't end without their PostStop, and Akka.Remote says goodbye. So the connections close first, and
-        // the member, which the application reaches without a connection, stops to serve.
+        // the member, which the application reaches without a connection, goes silent.
         await _killed.CancelAsync();
         _member?.Abort();
         await Task.WhenAll(EndAsync(isByItself: false), TerminateAsync());

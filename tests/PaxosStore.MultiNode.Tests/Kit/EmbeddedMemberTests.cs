@@ -10,7 +10,7 @@ using Xunit.Abstractions;
 
 namespace PaxosStore.MultiNode.Tests.Kit;
 
-/// <summary>Tests how the kit runs nodes that embed a member. The scenarios of <c>StoreSpec</c> cover the faults.</summary>
+/// <summary>Tests nodes that embed a member. The scenarios of <c>StoreSpec</c> cover the faults.</summary>
 public sealed class EmbeddedMemberTests(ITestOutputHelper output) : ApplicationSpec(output.WriteLine)
 {
     private RoleName[] _roles = [First];
