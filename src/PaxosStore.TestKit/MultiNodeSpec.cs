@@ -16,7 +16,9 @@ public abstract class MultiNodeSpec
     private BarrierCoordinator? _barriers;
     private volatile bool _hasEnded;
 
-    private protected MultiNodeSpec(Action<string> output) => _output = output;
+    /// <summary>Only the kit's own classes can derive from this one.</summary>
+    /// <param name="output">Gets the scenario's story.</param>
+    protected MultiNodeSpec(Action<string> output) => _output = output;
 
     /// <summary>All roles. The default is <see cref="First"/>, <see cref="Second"/> and <see cref="Third"/>.</summary>
     protected virtual IReadOnlyList<RoleName> Roles => [First, Second, Third];
