@@ -187,7 +187,7 @@ internal sealed class NodeHost
             CoordinatedShutdown.Get(_system).ShutdownReason
             is CoordinatedShutdown.ClusterDowningReason
                 or CoordinatedShutdown.ClusterLeavingReason;
-        return Node.Log.RecentFatalError ?? (isOutOfCluster ? null : Node.Log.RecentError);
+        return Node.Log.FatalError ?? (isOutOfCluster ? null : Node.Log.RecentError);
     }
 
     /// <summary>Ends the life, unless it is already ending.</summary>
@@ -195,21 +195,27 @@ internal sealed class NodeHost
     {
         lock (_gate)
         {
-            return _end ??= Task.Run(() => RunToEndAsync(isByItself), CancellationToken.None);
+            if (_end is not null)
+            {
+                return _end;
+            }
+
+            // The cause is an error that was logged just now, so the search can't wait for the thread pool.
+            isByItself &= !Killed.IsCancellationRequested;
+            var cause = isByItself ? FindCauseOfStop() : null;
+            return _end = Task.Run(() => RunToEndAsync(isByItself, cause), CancellationToken.None);
         }
     }
 
-    private async Task RunToEndAsync(bool isByItself)
+    private async Task RunToEndAsync(bool isByItself, Exception? cause)
     {
-        Exception? cause = null;
         try
         {
             using (_link)
             await using ((IAsyncDisposable?)_host)
             {
-                if (isByItself && !Killed.IsCancellationRequested)
+                if (isByItself)
                 {
-                    cause = FindCauseOfStop();
                     _stopsByItself(cause);
                 }
 

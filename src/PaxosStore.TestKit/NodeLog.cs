@@ -17,13 +17,14 @@ internal sealed class NodeLog : ILoggerProvider, ILogger
 
     private readonly Queue<string> _lines = new();
     private volatile LoggedError? _error;
-    private volatile LoggedError? _fatalError;
+    private volatile LoggedError? _criticalError;
+    private volatile Exception? _escalatedError;
 
     /// <summary>The last exception that was logged as an error just now, except those of lost connections.</summary>
     public Exception? RecentError => _error?.IfRecent();
 
-    /// <summary>The last exception that was logged as critical just now, or that has ended the ActorSystem.</summary>
-    public Exception? RecentFatalError => _fatalError?.IfRecent();
+    /// <summary>The exception that has ended the ActorSystem, or one that was logged as critical just now.</summary>
+    public Exception? FatalError => _escalatedError ?? _criticalError?.IfRecent();
 
     public ILogger CreateLogger(string categoryName) => this;
 
@@ -48,9 +49,14 @@ internal sealed class NodeLog : ILoggerProvider, ILogger
         }
 
         _error = new LoggedError(exception, Stopwatch.GetTimestamp());
-        if (logLevel == LogLevel.Critical || message.Contains(GuardianFailed, StringComparison.Ordinal))
+        if (logLevel == LogLevel.Critical)
         {
-            _fatalError = _error;
+            _criticalError = _error;
+        }
+
+        if (message.Contains(GuardianFailed, StringComparison.Ordinal))
+        {
+            _escalatedError = exception;
         }
     }
 
@@ -71,7 +77,8 @@ internal sealed class NodeLog : ILoggerProvider, ILogger
     public void BeginLife()
     {
         _error = null;
-        _fatalError = null;
+        _criticalError = null;
+        _escalatedError = null;
         Add("The node starts.");
     }
 
