@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Adds a package's new public members to its PublicAPI.Unshipped.txt. A release moves the lines of Client and Extensions
-# to PublicAPI.Shipped.txt, whose members must stay (docs/reference/stability.md). The previews keep all their lines in
-# Unshipped. Delete the line of a removed unshipped member by hand.
+# Adds a package's new public members to its PublicAPI.Unshipped.txt. A release moves those lines to
+# PublicAPI.Shipped.txt, whose members must stay (docs/reference/stability.md). Delete the line of a removed unshipped
+# member by hand.
 #   scripts/public-api.sh src/PaxosStore.Client
 set -euo pipefail
 project=${1:?Name a project directory, such as src/PaxosStore.Client.}

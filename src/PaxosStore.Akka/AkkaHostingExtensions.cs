@@ -68,7 +68,7 @@ public static class AkkaHostingExtensions
             .WithJournal(new PaxosJournalOptions(), configureJournal)
             .WithSnapshot(new PaxosSnapshotOptions(), configureSnapshots);
 
-    /// <summary>Makes <see cref="PaxosDowningProvider"/> resolve the cluster's crashes and partitions.</summary>
+    /// <summary>Resolves the cluster's crashes and partitions by recording the survivors in the store.</summary>
     /// <param name="builder">The builder.</param>
     /// <param name="stableAfter">
     /// How long a node may be unreachable before it is downed. The default is 10 seconds, the minimum 3.
@@ -103,7 +103,7 @@ public static class AkkaHostingExtensions
         return builder.WithPaxosStore();
     }
 
-    /// <summary>Makes <see cref="PaxosDiscovery"/> the default discovery method and registers this node.</summary>
+    /// <summary>Makes the store the default discovery method, and registers this node in it.</summary>
     public static AkkaConfigurationBuilder WithPaxosDiscovery(
         this AkkaConfigurationBuilder builder,
         Action<PaxosDiscoveryOptions>? configure = null

@@ -13,7 +13,7 @@ namespace PaxosStore.AkkaNet;
 /// Service discovery for Cluster Bootstrap. Each node registers one address under a lease, so lookups ignore the port
 /// name and protocol.
 /// </summary>
-public sealed class PaxosDiscovery : ServiceDiscovery
+internal sealed class PaxosDiscovery : ServiceDiscovery
 {
     /// <summary>The value for <c>akka.discovery.method</c>.</summary>
     public const string Method = "paxos-store";

@@ -1,6 +1,6 @@
 namespace PaxosStore.AkkaNet;
 
-/// <summary>Options for <see cref="PaxosDiscovery"/>. Null keeps the value of the HOCON configuration.</summary>
+/// <summary>Options for <c>WithPaxosDiscovery</c>. Null keeps the value of the HOCON configuration.</summary>
 public sealed class PaxosDiscoveryOptions
 {
     /// <summary>Whether this node registers itself. The default is true.</summary>

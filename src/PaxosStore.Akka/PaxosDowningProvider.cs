@@ -8,7 +8,7 @@ namespace PaxosStore.AkkaNet;
 /// Resolves crashes and partitions of an Akka cluster by recording the surviving nodes in the store. A node that the
 /// record excludes downs itself whenever it reads the record.
 /// </summary>
-public sealed class PaxosDowningProvider : IDowningProvider
+internal sealed class PaxosDowningProvider : IDowningProvider
 {
     /// <summary>The value for <c>akka.cluster.downing-provider-class</c>.</summary>
     public const string ClassName = "PaxosStore.AkkaNet.PaxosDowningProvider, PaxosStore.Akka";

@@ -115,7 +115,7 @@ public sealed class PaxosStoreExtension : IExtension
 /// <summary>
 /// Creates the <see cref="PaxosStoreExtension"/>. List it in <c>akka.extensions</c> to start it early.
 /// </summary>
-public sealed class PaxosStoreExtensionProvider : ExtensionIdProvider<PaxosStoreExtension>
+internal sealed class PaxosStoreExtensionProvider : ExtensionIdProvider<PaxosStoreExtension>
 {
     /// <inheritdoc/>
     public override PaxosStoreExtension CreateExtension(ExtendedActorSystem system) => new(system);

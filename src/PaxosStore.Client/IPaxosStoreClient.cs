@@ -36,6 +36,10 @@ public interface IPaxosStoreClient
     Task<LeaseGrant> GrantLeaseAsync(TimeSpan timeToLive, CancellationToken cancellationToken = default);
 
     /// <summary>Restarts a lease's time to live. Returns false if the lease has ended.</summary>
+    /// <remarks>
+    /// A lease can outlive its keys, so true does not mean that a key is still yours. To keep a key that you own, call
+    /// <see cref="KeyValueExtensions.RenewAsync"/>.
+    /// </remarks>
     Task<bool> RenewLeaseAsync(long leaseId, CancellationToken cancellationToken = default);
 
     /// <summary>Ends a lease and deletes its keys. Does nothing if the lease has already ended.</summary>

@@ -79,19 +79,58 @@ public static class KeyValueExtensions
     ) => store.PutAsync(Operation.Put(key, value, lease.Id), cancellationToken);
 
     /// <summary>
-    /// Sets a key that the store deletes after a time, rounded up to whole seconds, unless a later put replaces it.
-    /// Each call creates a lease; let keys that expire together share one.
+    /// Sets a key that the store deletes after a time, rounded up to whole seconds, unless <see cref="RenewAsync"/> or
+    /// another put comes first.
     /// </summary>
-    public static async Task<PutResult> PutAsync(
+    public static Task<PutResult> PutAsync(
         this IPaxosStoreClient store,
         Bytes key,
         Bytes value,
         TimeSpan timeToLive,
         CancellationToken cancellationToken = default
+    ) => store.PutAsync(new PutOperation(key, value) { TimeToLive = timeToLive }, cancellationToken);
+
+    /// <summary>
+    /// Restarts the time to live of a key, if nobody has changed the key since a revision. The key keeps its revision,
+    /// and watchers see nothing. The user needs the permissions to read and to write the key.
+    /// </summary>
+    /// <param name="store">The client.</param>
+    /// <param name="key">The key.</param>
+    /// <param name="revision">The revision of your write, which is the key's <see cref="Entry.ModRevision"/>.</param>
+    /// <param name="cancellationToken">Cancels the request.</param>
+    /// <returns>
+    /// True if the key does not expire for its whole time to live, counted from this call. False if it has expired, or
+    /// if somebody has deleted or written it.
+    /// </returns>
+    /// <exception cref="PaxosStoreException">
+    /// <see cref="StoreError.FailedPrecondition"/> if the write of that revision gave the key no time to live.
+    /// </exception>
+    public static async Task<bool> RenewAsync(
+        this IPaxosStoreClient store,
+        Bytes key,
+        long revision,
+        CancellationToken cancellationToken = default
     )
     {
-        var lease = await store.GrantLeaseAsync(timeToLive, cancellationToken).ConfigureAwait(false);
-        return await store.PutAsync(Operation.Put(key, value, lease.Id), cancellationToken).ConfigureAwait(false);
+        ArgumentOutOfRangeException.ThrowIfNegativeOrZero(revision);
+        var entry = await store.GetAsync(key, cancellationToken).ConfigureAwait(false);
+        if (entry is null || entry.ModRevision != revision)
+        {
+            return false;
+        }
+
+        if (entry.LeaseId == 0)
+        {
+            throw new PaxosStoreException(
+                StoreError.FailedPrecondition,
+                Outcome.DidNotHappen,
+                "The key has no time to live that could be renewed. Write it with one."
+            );
+        }
+
+        // Somebody may delete the key between the two requests. For the caller that is the same as a delete just after
+        // the renewal. A rival that then takes the key gets another lease, which this request leaves alone.
+        return await store.RenewLeaseAsync(entry.LeaseId, cancellationToken).ConfigureAwait(false);
     }
 
     /// <summary>Sets the value of a key to an object's JSON.</summary>
@@ -124,29 +163,32 @@ public static class KeyValueExtensions
     /// Sets a key if its <see cref="Entry.ModRevision"/> equals the expected revision. Pass 0 to set the key only if it
     /// does not exist.
     /// </summary>
-    public static async Task<CompareAndSetResult> CompareAndSetAsync(
+    public static Task<CompareAndSetResult> CompareAndSetAsync(
         this IPaxosStoreClient store,
         Bytes key,
         long expectedRevision,
         Bytes value,
         CancellationToken cancellationToken = default
-    )
-    {
-        // On success, read the key without its value, to keep the reply small enough for the store to cache for
-        // retries.
-        var transaction = Transaction
-            .If(Condition.ModRevision(key, expectedRevision))
-            .Then(Operation.Put(key, value), new RangeOperation(key) { KeysOnly = true })
-            .Else(Operation.Get(key));
-        var result = await store.CommitAsync(transaction, cancellationToken).ConfigureAwait(false);
-        var current = ((RangeResult)result.Results[^1]).Entries.SingleOrDefault();
-        if (result.Succeeded)
-        {
-            current = current! with { Value = value };
-        }
+    ) => PutIfAsync(store, new PutOperation(key, value), expectedRevision, cancellationToken);
 
-        return new CompareAndSetResult(result.Revision, result.Succeeded, current);
-    }
+    /// <summary>
+    /// Sets a key that expires, if its <see cref="Entry.ModRevision"/> equals the expected revision. With 0, this takes
+    /// a key that nobody has. Keep the key by passing the result's revision to <see cref="RenewAsync"/>.
+    /// </summary>
+    public static Task<CompareAndSetResult> CompareAndSetAsync(
+        this IPaxosStoreClient store,
+        Bytes key,
+        long expectedRevision,
+        Bytes value,
+        TimeSpan timeToLive,
+        CancellationToken cancellationToken = default
+    ) =>
+        PutIfAsync(
+            store,
+            new PutOperation(key, value) { TimeToLive = timeToLive },
+            expectedRevision,
+            cancellationToken
+        );
 
     /// <summary>
     /// Lists a range of any size in key order. All pages are read at the same revision, by default the current one.
@@ -226,5 +268,28 @@ public static class KeyValueExtensions
             range = range with { Start = nextKey };
             revision = revision > 0 ? revision : page.Revision;
         }
+    }
+
+    private static async Task<CompareAndSetResult> PutIfAsync(
+        IPaxosStoreClient store,
+        PutOperation put,
+        long expectedRevision,
+        CancellationToken cancellationToken
+    )
+    {
+        // On success, read the key without its value, to keep the reply small enough for the store to cache for
+        // retries.
+        var transaction = Transaction
+            .If(Condition.ModRevision(put.Key, expectedRevision))
+            .Then(put, new RangeOperation(put.Key) { KeysOnly = true })
+            .Else(Operation.Get(put.Key));
+        var result = await store.CommitAsync(transaction, cancellationToken).ConfigureAwait(false);
+        var current = ((RangeResult)result.Results[^1]).Entries.SingleOrDefault();
+        if (result.Succeeded)
+        {
+            current = current! with { Value = put.Value };
+        }
+
+        return new CompareAndSetResult(result.Revision, result.Succeeded, current);
     }
 }

@@ -71,6 +71,16 @@ public sealed record PutOperation(Bytes Key, Bytes Value) : Operation
     /// <summary>The lease to attach the key to; 0 for none. The key is deleted when the lease ends.</summary>
     public long LeaseId { get; init; }
 
+    /// <summary>
+    /// The store deletes the key after this time, unless <see cref="KeyValueExtensions.RenewAsync"/> or another put
+    /// comes first. The time is rounded up to whole seconds. Null keeps the key. It excludes <see cref="LeaseId"/>.
+    /// </summary>
+    /// <remarks>
+    /// The key gets a lease of its own. On PaxosStore that lease ends when the key is deleted or written again. On etcd
+    /// it stays until it expires.
+    /// </remarks>
+    public TimeSpan? TimeToLive { get; init; }
+
     /// <summary>Whether to return the replaced entry.</summary>
     public bool ReturnPrevious { get; init; }
 }

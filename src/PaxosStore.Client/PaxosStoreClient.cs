@@ -73,6 +73,12 @@ public sealed class PaxosStoreClient : IPaxosStoreClient, IDisposable
     /// <inheritdoc/>
     public async Task<PutResult> PutAsync(PutOperation operation, CancellationToken cancellationToken = default)
     {
+        if (operation.TimeToLive is not null)
+        {
+            var result = await CommitAsync(Transaction.Of(operation), cancellationToken).ConfigureAwait(false);
+            return (PutResult)result.Results[0];
+        }
+
         var reply = await _connection
             .CallAsync(
                 CallKind.NumberedWrite,
@@ -107,16 +113,28 @@ public sealed class PaxosStoreClient : IPaxosStoreClient, IDisposable
         CancellationToken cancellationToken = default
     )
     {
-        var kind = transaction.IsReadOnly ? CallKind.Read : CallKind.NumberedWrite;
-        var reply = await _connection
-            .CallAsync(
-                kind,
-                ToWire.Transaction(transaction),
-                static (member, request, options) => member.Kv.TxnAsync(request, options),
-                cancellationToken
-            )
-            .ConfigureAwait(false);
-        return FromWire.Transaction(reply);
+        var request = ToWire.Transaction(transaction);
+        if (_connection.Identity.IsEtcd && transaction.HasTimeToLive)
+        {
+            return await EtcdExpiry.CommitAsync(this, transaction, cancellationToken).ConfigureAwait(false);
+        }
+
+        try
+        {
+            var reply = await _connection
+                .CallAsync(
+                    transaction.IsReadOnly ? CallKind.Read : CallKind.NumberedWrite,
+                    request,
+                    static (member, request, options) => member.Kv.TxnAsync(request, options),
+                    cancellationToken
+                )
+                .ConfigureAwait(false);
+            return FromWire.Transaction(reply);
+        }
+        catch (PaxosStoreException e) when (transaction.HasTimeToLive && EtcdExpiry.IsRefusal(e))
+        {
+            return await EtcdExpiry.CommitAsync(this, transaction, cancellationToken).ConfigureAwait(false);
+        }
     }
 
     /// <inheritdoc/>
@@ -142,9 +160,7 @@ public sealed class PaxosStoreClient : IPaxosStoreClient, IDisposable
     /// <inheritdoc/>
     public async Task<LeaseGrant> GrantLeaseAsync(TimeSpan timeToLive, CancellationToken cancellationToken = default)
     {
-        ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(timeToLive, TimeSpan.Zero);
-
-        var request = new Wire.LeaseGrantRequest { TTL = (long)Math.Ceiling(timeToLive.TotalSeconds) };
+        var request = new Wire.LeaseGrantRequest { TTL = ToWire.Seconds(timeToLive) };
         var reply = await _connection
             .CallAsync(
                 CallKind.Grant,

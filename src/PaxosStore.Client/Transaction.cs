@@ -16,6 +16,9 @@ public sealed record Transaction
 
     internal bool IsReadOnly => OnSuccess.Concat(OnFailure).All(operation => operation is RangeOperation);
 
+    internal bool HasTimeToLive =>
+        OnSuccess.Concat(OnFailure).Any(operation => operation is PutOperation { TimeToLive: not null });
+
     /// <summary>Starts a transaction with its conditions.</summary>
     public static Transaction If(params Condition[] conditions) => new() { Conditions = [.. conditions] };
 

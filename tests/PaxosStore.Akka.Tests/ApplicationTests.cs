@@ -38,6 +38,7 @@ public sealed class ApplicationTests : StoreTestKit
         var path = second.Services.GetRequiredService<IRequiredActor<PaxosStoreFacade>>().ActorRef.Path;
         var facade = await localSystem.ActorSelection(path.ToStringWithAddress(address)).ResolveOne(MaxWait);
         await AssertRemoteRequestsWorkAsync(facade);
+        await AssertRemotePagesFitAsync(facade);
         await AssertRemoteSubscriptionWorksAsync(localSystem, facade);
         await Task.WhenAll(first.StopAsync(), second.StopAsync());
     }
@@ -199,8 +200,31 @@ public sealed class ApplicationTests : StoreTestKit
         Assert.Equal(await Store.GetAsync("a"), Assert.Single(Assert.IsType<RangeResult>(txn.Results[1]).Entries));
         Assert.Equal(2, (await facade.AskAsync(new Delete(new KeyRange("a", "c")))).Deleted);
 
+        var brief = await facade.AskAsync(new Put("brief", "") { TimeToLive = TimeSpan.FromHours(1) });
+        Assert.True((await facade.AskAsync(new Renew("brief", brief.Revision))).Renewed);
+
         await Store.PutAsync("large", new byte[200_000]);
         var error = await Assert.ThrowsAsync<PaxosStoreException>(() => facade.AskAsync(new Get("large")));
+        Assert.Contains("maximum-frame-size", error.Message);
+    }
+
+    /// <summary>A hundred values of 1 kB, the default page, exceed Akka's default frame size.</summary>
+    private async Task AssertRemotePagesFitAsync(IActorRef facade)
+    {
+        string[] keys = [.. Enumerable.Range(100, 120).Select(number => $"page/{number}")];
+        await Store.CommitAsync(Transaction.Of([.. keys.Select(key => Operation.Put(key, new byte[1024]))]));
+
+        List<string> listed = [];
+        for (var request = new ListEntries(KeyRange.Prefix("page/")); request is not null; )
+        {
+            var page = await facade.AskAsync(request);
+            listed.AddRange(page.Entries.Select(entry => $"{entry.Key}"));
+            request = page.Next;
+            await Store.DeleteAsync(keys[^1]);
+        }
+
+        Assert.Equal(keys, listed);
+        var error = await Assert.ThrowsAsync<PaxosStoreException>(() => facade.AskAsync(new ListEntries("large")));
         Assert.Contains("maximum-frame-size", error.Message);
     }
 

@@ -1,5 +1,7 @@
 using System.Reflection;
 using System.Text.RegularExpressions;
+using Akka.Cluster.Sharding;
+using Akka.Configuration;
 using Akka.Coordination;
 using Akka.Discovery;
 using Microsoft.CodeAnalysis;
@@ -48,7 +50,7 @@ public sealed class ExampleTests : StoreTestKit
     [Fact]
     public async Task The_HOCON_of_the_persistence_guide_selects_the_journal_and_the_snapshot_store()
     {
-        var config = Akka.Configuration.ConfigurationFactory.ParseString(Blocks(PersistenceGuide, "hocon").Single());
+        var config = ConfigurationFactory.ParseString(Blocks(PersistenceGuide, "hocon").Single());
         using var system = ActorSystem.Create("shop", config.WithFallback(PaxosStoreExtension.DefaultConfig));
         var notebook = await Notebook.OpenAsync(system, "account-1");
         await notebook.WriteAsync("a");
@@ -66,7 +68,7 @@ public sealed class ExampleTests : StoreTestKit
         var programs = Array.ConvertAll(Blocks(QueryGuide, "csharp"), code =>
             Compile(code.Replace("shop.db", database))
         );
-        var config = Akka.Configuration.ConfigurationFactory.ParseString(Blocks(PersistenceGuide, "hocon").Single());
+        var config = ConfigurationFactory.ParseString(Blocks(PersistenceGuide, "hocon").Single());
         using var before = ActorSystem.Create("shop", config.WithFallback(PaxosStoreExtension.DefaultConfig));
         foreach (var (id, deleted) in ((string, long)[])[("all", 0), ("none", 2), ("some", 1)])
         {
@@ -95,6 +97,26 @@ public sealed class ExampleTests : StoreTestKit
     }
 
     [Fact]
+    public async Task The_programs_of_the_query_guide_print_and_move_the_entities_that_sharding_remembers()
+    {
+        var directory = Directory.CreateTempSubdirectory("paxosstore-move-");
+        var database = Path.Combine(directory.FullName, "shop.db").Replace('\\', '/');
+        var programs = Array.ConvertAll(Blocks(QueryGuide, "csharp"), code =>
+            Compile(code.Replace("shop.db", database))
+        );
+        var config = ConfigurationFactory.ParseString(Blocks(PersistenceGuide, "hocon").Single());
+        await RunShardedEntityAsync(config.WithFallback(PaxosStoreExtension.DefaultConfig), sendsMessage: true);
+
+        await RunAsync(programs[0]).WaitAsync(MaxWait);
+        await RunAsync(programs[1]).WaitAsync(MaxWait);
+
+        Assert.Contains("EntitiesStarted", OutputOf(programs[0]));
+        await RunShardedEntityAsync(SqlPlugins.Config(database, database), sendsMessage: false);
+        Microsoft.Data.Sqlite.SqliteConnection.ClearAllPools();
+        directory.Delete(recursive: true);
+    }
+
+    [Fact]
     public void The_fragment_of_the_package_README_compiles()
     {
         const string marker = "using var host";
@@ -105,9 +127,16 @@ public sealed class ExampleTests : StoreTestKit
     }
 
     [Fact]
+    public void The_fragment_of_the_guide_compiles() =>
+        Compile(
+            "using PaxosStore.AkkaNet; using PaxosStore.AkkaNet.Messages; var store = Akka.Actor.ActorRefs.Nobody;"
+                + Blocks(Guide, "csharp").Single()
+        );
+
+    [Fact]
     public async Task The_HOCON_of_the_guide_selects_downing_the_lease_and_discovery()
     {
-        var config = Akka.Configuration.ConfigurationFactory.ParseString(
+        var config = ConfigurationFactory.ParseString(
             Blocks(Guide, "hocon").Single()
                 + """
                 akka.actor.provider = cluster
@@ -122,6 +151,49 @@ public sealed class ExampleTests : StoreTestKit
         Assert.True(await lease.Acquire());
         Assert.IsType<PaxosDowningProvider>(Akka.Cluster.Cluster.Get(system).DowningProvider);
         Assert.IsType<PaxosDiscovery>(Discovery.Get(system).Default);
+    }
+
+    /// <summary>Runs a cluster of one node until its entity starts. Without a message, it must remember that.</summary>
+    private static async Task RunShardedEntityAsync(Config persistence, bool sendsMessage)
+    {
+        var cluster = ConfigurationFactory.ParseString(
+            """
+            akka.loglevel = OFF
+            akka.actor.provider = cluster
+            akka.remote.dot-netty.tcp { hostname = 127.0.0.1, port = 0 }
+            akka.cluster.sharding { state-store-mode = ddata, remember-entities = on }
+            akka.cluster.sharding.remember-entities-store = eventsourced
+            akka.cluster.sharding.distributed-data.durable.keys = []
+            """
+        );
+        var system = ActorSystem.Create(
+            "shop",
+            cluster.WithFallback(persistence).WithFallback(ClusterSharding.DefaultConfig())
+        );
+        try
+        {
+            var node = Akka.Cluster.Cluster.Get(system);
+            await node.JoinAsync(node.SelfAddress).WaitAsync(MaxWait);
+            var started = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+            var region = await ClusterSharding
+                .Get(system)
+                .StartAsync(
+                    "carts",
+                    Props.Create(() => new Cart(started)),
+                    ClusterShardingSettings.Create(system),
+                    HashCodeMessageExtractor.Create(maxNumberOfShards: 1, message => message as string)
+                );
+            if (sendsMessage)
+            {
+                region.Tell("ann");
+            }
+
+            await started.Task.WaitAsync(MaxWait);
+        }
+        finally
+        {
+            await system.Terminate();
+        }
     }
 
     private static Task<object?> RunAsync(Assembly program) =>
@@ -151,5 +223,10 @@ public sealed class ExampleTests : StoreTestKit
                 .Matches(text, $@"(?<!-->\s*)```{language}\s+(.*?)```", RegexOptions.Singleline)
                 .Select(block => block.Groups[1].Value),
         ];
+    }
+
+    private sealed class Cart(TaskCompletionSource started) : ReceiveActor
+    {
+        protected override void PreStart() => started.TrySetResult();
     }
 }

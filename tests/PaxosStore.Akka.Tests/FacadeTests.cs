@@ -206,26 +206,41 @@ public sealed class FacadeTests : StoreTestKit
 
         await EventuallyAsync(async () => await Store.GetAsync("key") is null);
 
-        Assert.NotEqual(0, put.LeaseId);
-        Assert.False((await facade.AskAsync(new RenewLease(put.LeaseId))).Renewed);
+        Assert.False((await facade.AskAsync(new Renew("key", put.Revision))).Renewed);
     }
 
     [Fact]
-    public async Task The_winner_of_a_key_can_renew_its_lease_and_the_loser_leaves_none()
+    public async Task A_former_owner_cannot_renew_a_key_that_a_rival_has_taken()
     {
         var facade = StartFacade();
         var claim = new CompareAndSet("owner", 0, "a") { TimeToLive = TimeSpan.FromHours(1) };
-        var revocations = 0;
-        Link.After = (method, _) => Task.FromResult(method == nameof(Link.RevokeLeaseAsync) ? revocations++ : 0);
+        var first = await facade.AskAsync(claim);
+        Assert.Equal(first.Current, await Store.GetAsync("owner"));
+        Assert.True(await RenewAsync(first));
 
-        var winner = await facade.AskAsync(claim);
-        var loser = await facade.AskAsync(claim with { Value = "b" });
-        await Assert.ThrowsAsync<PaxosStoreException>(() => facade.AskAsync(claim with { Key = "" }));
-        await Assert.ThrowsAsync<PaxosStoreException>(() => facade.AskAsync(claim with { LeaseId = 1 }));
+        await facade.AskAsync(new Delete("owner"));
+        var second = await facade.AskAsync(claim with { Value = "b" });
 
-        Assert.Equal((true, false, 2), (winner.Succeeded, loser.Succeeded, revocations));
-        Assert.Equal(winner.Current, await Store.GetAsync("owner"));
-        Assert.True((await facade.AskAsync(new RenewLease(winner.Current!.LeaseId))).Renewed);
+        Assert.Equal((false, true), (await RenewAsync(first), await RenewAsync(second)));
+
+        async Task<bool> RenewAsync(CompareAndSetReply owner) =>
+            (await facade.AskAsync(new Renew("owner", owner.Revision))).Renewed;
+    }
+
+    [Fact]
+    public async Task Refreshing_a_key_or_losing_it_to_a_rival_leaves_no_lease_behind()
+    {
+        var facade = StartFacade();
+        var put = new Put("status", "fine") { TimeToLive = TimeSpan.FromDays(1) };
+        var claim = new CompareAndSet("status", 0, "mine") { TimeToLive = put.TimeToLive };
+
+        await Task.WhenAll(Enumerable.Range(0, 50).Select(_ => facade.AskAsync(put)));
+        Assert.False((await facade.AskAsync(claim)).Succeeded);
+        await facade.AskAsync(new Txn(Transaction.Of(new PutOperation("status", "") { TimeToLive = put.TimeToLive })));
+        Assert.Equal(1, Server.Store.View.LeaseCount);
+
+        await facade.AskAsync(new Delete("status"));
+        Assert.Equal(0, Server.Store.View.LeaseCount);
     }
 
     private IActorRef StartFacade(string hocon = "") => PaxosStoreExtension.Get(StartSystem(hocon)).Facade;

@@ -1,3 +1,4 @@
+using System.Text.Json.Nodes;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Client.Tests;
@@ -5,6 +6,8 @@ namespace PaxosStore.Client.Tests;
 /// <summary>Tests the behavior that the client has on a server, an embedded member and etcd.</summary>
 public abstract class ContractTests(ContractTests.SharedStore shared) : IAsyncLifetime
 {
+    private static readonly TimeSpan Hour = TimeSpan.FromHours(1);
+
     private readonly List<PaxosStoreClient> _clients = [];
     private bool _hasUsers;
 
@@ -200,6 +203,51 @@ public abstract class ContractTests(ContractTests.SharedStore shared) : IAsyncLi
     }
 
     [SkippableFact]
+    public async Task Only_the_last_writer_of_a_key_can_renew_it()
+    {
+        var store = await StartAsync();
+        var first = await store.CompareAndSetAsync("owner", 0, "a", Hour);
+        Assert.True(await store.RenewAsync("owner", first.Revision));
+        Assert.Equal(first.Current, await store.GetAsync("owner"));
+
+        await store.DeleteAsync("owner");
+        Assert.False(await store.RenewAsync("owner", first.Revision));
+
+        var second = await store.CompareAndSetAsync("owner", 0, "b", Hour);
+        Assert.False(await store.RenewAsync("owner", first.Revision));
+        Assert.True(await store.RenewAsync("owner", second.Revision));
+
+        var third = await store.PutAsync("owner", "for good");
+        Assert.False(await store.RenewAsync("owner", second.Revision));
+        await FailsAsync(StoreError.FailedPrecondition, store.RenewAsync("owner", third.Revision));
+    }
+
+    [SkippableFact]
+    public async Task Each_key_that_expires_has_one_lease_and_a_write_without_effect_leaves_none()
+    {
+        var store = await StartAsync();
+        var before = await CountLeasesAsync();
+        var put = new PutOperation("a", "") { TimeToLive = Hour };
+        var transaction = Transaction
+            .If(Condition.Missing("a"))
+            .Then(put, put with { Key = "b" })
+            .Else(put with { Key = "c" });
+
+        Assert.True((await store.CommitAsync(transaction)).Succeeded);
+        Assert.False((await store.CompareAndSetAsync("a", 0, "", Hour)).Succeeded);
+        await FailsAsync(StoreError.InvalidRequest, store.PutAsync(put with { Key = "" }));
+        await FailsAsync(StoreError.InvalidRequest, store.PutAsync(put with { TimeToLive = TimeSpan.MaxValue }));
+        await Assert.ThrowsAnyAsync<ArgumentException>(() => store.PutAsync(put with { TimeToLive = TimeSpan.Zero }));
+        await Assert.ThrowsAnyAsync<ArgumentException>(() => store.PutAsync(put with { LeaseId = 1 }));
+        Assert.Equal(before + 2, await CountLeasesAsync());
+
+        // This is the difference that the guide names.
+        await store.PutAsync(put);
+        await store.DeleteAsync("b");
+        Assert.Equal(before + (this is OnEtcd ? 3 : 1), await CountLeasesAsync());
+    }
+
+    [SkippableFact]
     public async Task An_observer_gets_the_current_values_and_then_whole_transactions()
     {
         var store = await StartAsync();
@@ -309,6 +357,8 @@ public abstract class ContractTests(ContractTests.SharedStore shared) : IAsyncLi
         var put = await store.PutAsync("app/k", "v");
         await using var held = await store.LockAsync("app/lock");
         Assert.True(await store.RenewLeaseAsync(held.Lease.Id));
+        Assert.True(await store.RenewAsync("app/brief", (await store.PutAsync("app/brief", "v", Hour)).Revision));
+        await FailsAsync(StoreError.PermissionDenied, store.PutAsync("other", "v", Hour));
         await FailsAsync(StoreError.PermissionDenied, store.PutAsync("other", "v"));
         await FailsAsync(StoreError.PermissionDenied, store.GetAsync("other"));
         await FailsAsync(StoreError.PermissionDenied, store.WatchAsync("other").FirstAsync().AsTask());
@@ -328,6 +378,22 @@ public abstract class ContractTests(ContractTests.SharedStore shared) : IAsyncLi
         var store = shared.Store ??= await StartServerAsync();
         _clients.AddRange(SignIn(store.Endpoint, "root"), SignIn(store.Endpoint, "app"));
         return store.Client ?? _clients[1];
+    }
+
+    /// <summary>Counts the leases that were granted for an <see cref="Hour"/>. Those of other tests may expire.</summary>
+    private async Task<int> CountLeasesAsync()
+    {
+        using var http = new HttpClient { BaseAddress = new Uri($"{shared.Store!.Endpoint}/v3/lease/") };
+        var leases = (await PostAsync("leases", "{}"))["leases"]?.AsArray() ?? [];
+        var details = await Task.WhenAll(leases.Select(lease => PostAsync("timetolive", $"{lease}")));
+        return details.Count(lease => $"{lease["grantedTTL"]}" == $"{Hour.TotalSeconds}");
+
+        async Task<JsonNode> PostAsync(string path, string json)
+        {
+            using var body = new StringContent(json);
+            using var reply = await http.PostAsync(new Uri(path, UriKind.Relative), body);
+            return JsonNode.Parse(await reply.EnsureSuccessStatusCode().Content.ReadAsStringAsync())!;
+        }
     }
 
     public sealed record RunningStore(IAsyncDisposable Server, string Endpoint, PaxosStoreClient? Client = null);

@@ -31,6 +31,24 @@ public class NewStoreTests
         Assert.Empty(errors);
     }
 
+    /// <summary>After a migration back to etcd, the client still takes the server for PaxosStore.</summary>
+    [SkippableFact]
+    [Trait("Suite", "Long")]
+    public async Task A_key_keeps_its_time_to_live_when_the_address_leads_to_etcd()
+    {
+        await using var etcd = await StartEtcdAsync();
+        await using var old = await ApiHost.StartAsync();
+        using var faulty = new FaultyClient(old.Endpoint);
+        await faulty.Client.PutAsync("k", "v", TimeSpan.FromHours(1));
+
+        // The read takes the error of the closed connection, which would leave the outcome of a write unknown.
+        faulty.Redirect(etcd.Endpoint);
+        Assert.Null(await faulty.Client.GetAsync("k"));
+        await faulty.Client.PutAsync("k", "v", TimeSpan.FromHours(1));
+
+        Assert.NotEqual(0, (await faulty.Client.GetAsync("k"))!.LeaseId);
+    }
+
     /// <summary>Both hosts have the same incarnation, so the client has only the revision, as on etcd.</summary>
     [Fact]
     [Trait("Suite", "Long")]

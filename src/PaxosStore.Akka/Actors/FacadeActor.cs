@@ -98,7 +98,12 @@ internal sealed class FacadeActor : ReceiveActor
         try
         {
             var reply = await request.RunAsync(_store).ConfigureAwait(false);
-            _settings.ThrowIfTooLarge(reply, requester, request.OutcomeWithoutResult);
+            reply = reply with { CorrelationId = request.CorrelationId };
+            while (!_settings.Fits(reply, requester))
+            {
+                reply = request.Shorten(reply) ?? throw FacadeSettings.TooLarge(request.OutcomeWithoutResult);
+            }
+
             return new Completed(requester, reply);
         }
         catch (Exception e)

@@ -21,19 +21,19 @@ internal sealed class FacadeSettings(Config config)
 
     public TimeSpan AckTimeout { get; } = config.GetTimeSpan("akka.paxos-store.ack-timeout");
 
+    /// <summary>Creates the error for a reply that exceeds the frame size.</summary>
+    public static PaxosStoreException TooLarge(Outcome outcome) =>
+        new(
+            StoreError.InvalidRequest,
+            outcome,
+            $"The reply exceeds {FrameSizePath}. Use the facade on the sender's node, or raise that limit."
+        );
+
     /// <summary>
-    /// Throws if a reply exceeds the frame size, because Akka.Remote would drop it without notifying the receiver.
+    /// Returns whether a reply can reach its receiver. Akka.Remote drops one that exceeds the frame size, without
+    /// notifying the receiver.
     /// </summary>
-    public void ThrowIfTooLarge(StoreMessage reply, IActorRef receiver, Outcome outcome)
-    {
-        var isRemote = receiver.Path.Address.HasGlobalScope;
-        if (isRemote && StoreMessageSerializer.Serialize(reply).Length + EnvelopeBytes > _maxFrameBytes)
-        {
-            throw new PaxosStoreException(
-                StoreError.InvalidRequest,
-                outcome,
-                $"The reply exceeds {FrameSizePath}. Use the facade on the sender's node, or raise that limit."
-            );
-        }
-    }
+    public bool Fits(StoreMessage reply, IActorRef receiver) =>
+        !receiver.Path.Address.HasGlobalScope
+        || StoreMessageSerializer.Serialize(reply).Length + EnvelopeBytes <= _maxFrameBytes;
 }

@@ -81,7 +81,11 @@ internal sealed class SubscriptionActor(
 
     private async Task DeliverAsync(Changed change, CancellationToken stopped)
     {
-        settings.ThrowIfTooLarge(change, subscriber, Outcome.DidNotHappen);
+        if (!settings.Fits(change with { CorrelationId = request.CorrelationId }, subscriber))
+        {
+            throw FacadeSettings.TooLarge(Outcome.DidNotHappen);
+        }
+
         _ack = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         Send(change);
         try

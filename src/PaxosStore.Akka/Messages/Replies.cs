@@ -11,11 +11,7 @@ public sealed record GetReply(Bytes Key, Entry? Entry, long Revision) : StoreMes
 /// <summary>The reply to <see cref="Put"/>.</summary>
 /// <param name="Key">The key.</param>
 /// <param name="Revision">The revision of the put.</param>
-public sealed record PutReply(Bytes Key, long Revision) : StoreMessage
-{
-    /// <summary>The lease that the key is attached to; 0 for none.</summary>
-    public long LeaseId { get; init; }
-}
+public sealed record PutReply(Bytes Key, long Revision) : StoreMessage;
 
 /// <summary>The reply to <see cref="ListEntries"/>.</summary>
 /// <param name="Entries">The entries of one page.</param>
@@ -23,10 +19,10 @@ public sealed record PutReply(Bytes Key, long Revision) : StoreMessage
 /// <param name="Revision">The revision of all pages. To follow the range, subscribe from the next one.</param>
 public sealed record ListReply(IReadOnlyList<Entry> Entries, ListEntries? Next, long Revision) : StoreMessage;
 
-/// <summary>The reply to <see cref="RenewLease"/>.</summary>
-/// <param name="LeaseId">The lease.</param>
-/// <param name="Renewed">False if the lease has ended, and its keys are deleted.</param>
-public sealed record RenewLeaseReply(long LeaseId, bool Renewed) : StoreMessage;
+/// <summary>The reply to <see cref="Renew"/>.</summary>
+/// <param name="Key">The key.</param>
+/// <param name="Renewed">False if the key has expired, or if somebody has deleted or written it.</param>
+public sealed record RenewReply(Bytes Key, bool Renewed) : StoreMessage;
 
 /// <summary>The reply to <see cref="Delete"/>.</summary>
 /// <param name="Range">The keys.</param>

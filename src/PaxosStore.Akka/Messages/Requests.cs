@@ -13,6 +13,9 @@ public abstract record StoreRequest : StoreMessage
     internal Outcome OutcomeWithoutResult => this is Get or ListEntries ? Outcome.DidNotHappen : Outcome.Unknown;
 
     internal abstract Task<StoreMessage> RunAsync(IPaxosStoreClient store);
+
+    /// <summary>Returns a smaller reply that also answers the request, or null if there is none.</summary>
+    internal virtual StoreMessage? Shorten(StoreMessage reply) => null;
 }
 
 /// <summary>A request whose reply is a <typeparamref name="TReply"/> or a <see cref="RequestFailed"/>.</summary>
@@ -36,7 +39,9 @@ public sealed record Get(Bytes Key) : StoreRequest<GetReply>
 
 /// <summary>Reads one page of a range, in the order of the keys. <see cref="ListReply.Next"/> continues it.</summary>
 /// <param name="Range">The keys, such as <c>KeyRange.Prefix("jobs/")</c>.</param>
-/// <param name="Limit">The most entries of a page; at least 1.</param>
+/// <param name="Limit">
+/// The most entries of a page; at least 1. A page for another node also ends before it exceeds Akka's frame size.
+/// </param>
 public sealed record ListEntries(KeyRange Range, int Limit = 100) : StoreRequest<ListReply>
 {
     /// <summary>The revision to read at; 0 for the current one.</summary>
@@ -48,42 +53,56 @@ public sealed record ListEntries(KeyRange Range, int Limit = 100) : StoreRequest
         var read = new RangeOperation(Range) { Limit = Limit, Revision = Revision };
         var result = await store.RangeAsync(read).ConfigureAwait(false);
         var revision = Revision > 0 ? Revision : result.Revision;
-        if (!result.HasMore)
+        var next = result.HasMore ? After(result.Entries[^1], revision) : null;
+        return new ListReply(result.Entries, next, revision);
+    }
+
+    internal override StoreMessage? Shorten(StoreMessage reply)
+    {
+        if (reply is not ListReply { Entries.Count: > 1 } page)
         {
-            return new ListReply(result.Entries, Next: null, revision);
+            return null;
         }
 
-        var rest = Range with { Start = (byte[])[.. result.Entries[^1].Key.Memory.Span, 0] };
-        return new ListReply(result.Entries, this with { Range = rest, Revision = revision }, revision);
+        Entry[] half = [.. page.Entries.Take(page.Entries.Count / 2)];
+        return page with { Entries = half, Next = After(half[^1], page.Revision) };
     }
+
+    private ListEntries After(Entry last, long revision) =>
+        this with
+        {
+            Range = Range with { Start = (byte[])[.. last.Key.Memory.Span, 0] },
+            Revision = revision,
+        };
 }
 
 /// <summary>Sets the value of a key.</summary>
 /// <param name="Key">The key.</param>
 /// <param name="Value">The value.</param>
-/// <param name="LeaseId">The lease to attach the key to; 0 for none.</param>
-public sealed record Put(Bytes Key, Bytes Value, long LeaseId = 0) : StoreRequest<PutReply>
+public sealed record Put(Bytes Key, Bytes Value) : StoreRequest<PutReply>
 {
     /// <summary>
-    /// Attaches the key to a new lease, so that it is deleted after this time unless a <see cref="RenewLease"/> comes
-    /// first. The time is rounded up to whole seconds. Null keeps the key.
+    /// The store deletes the key after this time, unless a <see cref="Renew"/> or another write comes first. The time
+    /// is rounded up to whole seconds. Null keeps the key, even if it had a time to live before.
     /// </summary>
     public TimeSpan? TimeToLive { get; init; }
 
-    internal override Task<StoreMessage> RunAsync(IPaxosStoreClient store) =>
-        NewLease.RunAsync(store, TimeToLive, LeaseId, async leaseId =>
-        {
-            var result = await store.PutAsync(Operation.Put(Key, Value, leaseId)).ConfigureAwait(false);
-            return new PutReply(Key, result.Revision) { LeaseId = leaseId };
-        });
+    internal override async Task<StoreMessage> RunAsync(IPaxosStoreClient store)
+    {
+        var put = new PutOperation(Key, Value) { TimeToLive = TimeToLive };
+        return new PutReply(Key, (await store.PutAsync(put).ConfigureAwait(false)).Revision);
+    }
 }
 
-/// <summary>Restarts the time to live of a lease, and so of its keys.</summary>
-/// <param name="LeaseId">The lease, from <see cref="PutReply.LeaseId"/> or <see cref="Entry.LeaseId"/>.</param>
-public sealed record RenewLease(long LeaseId) : StoreRequest<RenewLeaseReply>
+/// <summary>Restarts the time to live of a key, if nobody has changed the key since a write.</summary>
+/// <param name="Key">The key.</param>
+/// <param name="Revision">
+/// The revision of that write, from its <see cref="PutReply"/> or <see cref="CompareAndSetReply"/>. Renewals keep it.
+/// </param>
+public sealed record Renew(Bytes Key, long Revision) : StoreRequest<RenewReply>
 {
     internal override async Task<StoreMessage> RunAsync(IPaxosStoreClient store) =>
-        new RenewLeaseReply(LeaseId, await store.RenewLeaseAsync(LeaseId).ConfigureAwait(false));
+        new RenewReply(Key, await store.RenewAsync(Key, Revision).ConfigureAwait(false));
 }
 
 /// <summary>Deletes a key or a range of keys.</summary>
@@ -106,22 +125,14 @@ public sealed record CompareAndSet(Bytes Key, long ExpectedRevision, Bytes Value
     /// <inheritdoc cref="Put.TimeToLive"/>
     public TimeSpan? TimeToLive { get; init; }
 
-    /// <summary>The lease to attach the key to; 0 for none.</summary>
-    public long LeaseId { get; init; }
-
-    internal override Task<StoreMessage> RunAsync(IPaxosStoreClient store) =>
-        NewLease.RunAsync(store, TimeToLive, LeaseId, async leaseId =>
-        {
-            // The store remembers only small replies for retries, so a success reads the key without its value.
-            var transaction = Transaction
-                .If(Condition.ModRevision(Key, ExpectedRevision))
-                .Then(Operation.Put(Key, Value, leaseId), new RangeOperation(Key) { KeysOnly = true })
-                .Else(Operation.Get(Key));
-            var result = await store.CommitAsync(transaction).ConfigureAwait(false);
-            var stored = ((RangeResult)result.Results[^1]).Entries.SingleOrDefault();
-            var current = result.Succeeded ? stored! with { Value = Value, LeaseId = leaseId } : stored;
-            return new CompareAndSetReply(Key, result.Succeeded, current, result.Revision);
-        });
+    internal override async Task<StoreMessage> RunAsync(IPaxosStoreClient store)
+    {
+        var write = TimeToLive is { } timeToLive
+            ? store.CompareAndSetAsync(Key, ExpectedRevision, Value, timeToLive)
+            : store.CompareAndSetAsync(Key, ExpectedRevision, Value);
+        var result = await write.ConfigureAwait(false);
+        return new CompareAndSetReply(Key, result.Succeeded, result.Current, result.Revision);
+    }
 }
 
 /// <summary>Runs a transaction.</summary>

@@ -32,6 +32,14 @@ internal sealed class HttpCall
 
     internal static readonly string[] Routes = [KeysPath, WatchPath, RenewPath, TxnPath];
 
+    // The names of the IETF's draft, of Go's HTTP client, and of OASIS and Azure's libraries.
+    private static readonly string[] IdempotencyHeaders =
+    [
+        "Idempotency-Key",
+        "X-Idempotency-Key",
+        "Repeatability-Request-ID",
+    ];
+
     // Start at the zero byte, not at the empty key, which cannot exist. As in etcd, a permission for all keys starts
     // there, and would not cover a range that starts earlier.
     private static readonly KeyRange AllKeys = new(new byte[1], ReadOnlyMemory<byte>.Empty);
@@ -99,8 +107,8 @@ internal sealed class HttpCall
     /// <summary>Gets the part of the path after the route and its slash, still percent-encoded.</summary>
     private string KeyInPath => _path[Math.Min(_route.Length + 1, _path.Length)..];
 
-    /// <summary>Checks the request's URL, and reads <see cref="Keys"/> from it.</summary>
-    /// <exception cref="HttpProblem">The URL is invalid for the operation, or a health check has sent it.</exception>
+    /// <summary>Checks the request's URL and headers, and reads <see cref="Keys"/> from it.</summary>
+    /// <exception cref="HttpProblem">The request is invalid, or a health check has sent it.</exception>
     internal void Validate()
     {
         // A Consul client chooses the URL of a health check and reads its reply. It could otherwise read keys outside
@@ -118,6 +126,7 @@ internal sealed class HttpCall
         if (Operation != HttpOperation.Unknown)
         {
             CheckParameterNames();
+            CheckIdempotencyHeaders();
             Keys = ReadKeys();
         }
     }
@@ -257,6 +266,23 @@ internal sealed class HttpCall
             throw HttpProblem.BadRequest(
                 $"The parameter \"{RequestMonitor.Show(Encoding.UTF8.GetBytes(name))}\" is unknown or repeated. "
                     + advice
+            );
+        }
+    }
+
+    /// <summary>
+    /// Refuses a write whose client expects the member to recognize a repeat. That client repeats the write after a
+    /// timeout, and the store would apply it twice. Reads and renewals are safe to repeat anyway.
+    /// </summary>
+    private void CheckIdempotencyHeaders()
+    {
+        var changesKeys = Operation is HttpOperation.Put or HttpOperation.Delete or HttpOperation.Txn;
+        if (changesKeys && Array.Find(IdempotencyHeaders, Headers.ContainsKey) is { } name)
+        {
+            throw HttpProblem.BadRequest(
+                $"{name} is not supported, so a repeat would be applied again. Remove the header. To apply a write "
+                    + "only once, send it as a transaction that also creates a key with the ID of the request, if that "
+                    + "key does not exist."
             );
         }
     }

@@ -22,7 +22,7 @@ internal sealed class HttpProblem(int status, string detail) : Exception(detail)
     /// </summary>
     internal KvErrorCode Code { get; init; }
 
-    /// <summary>Gets whether the request may have changed a key, or may still do so.</summary>
+    /// <summary>Gets whether this attempt may have changed a key, or may still do so.</summary>
     internal KvOutcome Outcome { get; init; }
 
     /// <summary>Gets the oldest revision that is left after a compaction, or 0.</summary>
@@ -68,7 +68,7 @@ internal sealed class HttpProblem(int status, string detail) : Exception(detail)
         };
 
     /// <summary>
-    /// Converts an error of the store. Only an unknown outcome gets 504, and 503 is always safe to repeat.
+    /// Converts an error of the store. Only an unknown outcome gets 504, so an attempt that gets 503 had no effect.
     /// </summary>
     internal static HttpProblem From(KvException error)
     {
@@ -169,13 +169,15 @@ internal sealed class HttpProblem(int status, string detail) : Exception(detail)
 
     /// <summary>Says what the client may conclude about its request.</summary>
     /// <remarks>
-    /// Proxies and libraries may repeat a PUT or a DELETE unasked (RFC 9110, section 9.2.2), and leave no trace of it:
+    /// Proxies and libraries repeat writes unasked, and leave no trace of it. RFC 9110 allows that for a PUT and a
+    /// DELETE, and Kiota's clients and Microsoft's standard resilience handler do it for a POST too:
     /// <list type="number">
-    /// <item>A member stores a PUT with <c>If-None-Match: *</c>, and crashes before it answers.</item>
-    /// <item>nginx sends the PUT to the next member, which finds the key and answers 412.</item>
+    /// <item>A member stores a transaction that creates a key, but answers 504 or crashes.</item>
+    /// <item>The library sends the transaction again. The member finds the key, and answers 412.</item>
     /// <item>With "did-not-happen", the client would believe that its write was not stored.</item>
     /// </list>
-    /// So the member speaks only for its own attempt, unless the request is so malformed that every attempt fails.
+    /// So the member speaks only for its own attempt at a write. That holds even for a malformed one, because a library
+    /// that has consumed the stream of a body may repeat the request with an empty body.
     /// </remarks>
     private string DescribeOutcome(string method)
     {
@@ -184,8 +186,6 @@ internal sealed class HttpProblem(int status, string detail) : Exception(detail)
             return "unknown";
         }
 
-        var mayBeRepeat = HttpMethods.IsPut(method) || HttpMethods.IsDelete(method);
-        var isMalformed = status is Status400BadRequest or Status405MethodNotAllowed;
-        return mayBeRepeat && !isMalformed ? "attempt-refused" : "did-not-happen";
+        return HttpMethods.IsGet(method) || HttpMethods.IsHead(method) ? "did-not-happen" : "attempt-refused";
     }
 }

@@ -112,7 +112,7 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
     private ValueTask<EtcdReply> PutAsync(PutRequest request, ServerCallContext context)
     {
         RequestChecks.Check(request);
-        return WriteAsync(request, ToKv.ConvertOp(request), context);
+        return WriteAsync(request, ToKv.ConvertOp(request, _limits), context);
     }
 
     private ValueTask<EtcdReply> DeleteRangeAsync(DeleteRangeRequest request, ServerCallContext context)
@@ -124,7 +124,7 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
     private ValueTask<EtcdReply> TxnAsync(TxnRequest request, ServerCallContext context)
     {
         RequestChecks.Check(request, _limits.MaxTxnOps);
-        var op = ToKv.ConvertOp(request);
+        var op = ToKv.ConvertOp(request, _limits);
         return op.IsReadOnly
             ? EvaluateAsync(op, RequestChecks.AreAllSerializable(request), context)
             : WriteAsync(request, op, context);

@@ -5,6 +5,7 @@ using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.Extensions.Options;
 using PaxosStore.Api.Etcd.Calls;
+using PaxosStore.Api.Etcd.Translation;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Keys;
@@ -28,12 +29,7 @@ internal sealed class LeaseService(
     /// <inheritdoc/>
     public override async Task<LeaseGrantResponse> LeaseGrant(LeaseGrantRequest request, ServerCallContext context)
     {
-        if (request.TTL > _limits.MaxLeaseTtlSeconds)
-        {
-            throw EtcdErrors.LeaseTtlTooLarge;
-        }
-
-        var command = new LeaseGrantCommand(request.ID, Math.Max(request.TTL, _limits.MinLeaseTtlSeconds));
+        var command = new LeaseGrantCommand(request.ID, ToKv.ConvertTtl(request.TTL, _limits));
         var result = (LeaseGrantResult)await context.Store().ExecuteAsync(command, context.CancellationToken);
         return new LeaseGrantResponse
         {

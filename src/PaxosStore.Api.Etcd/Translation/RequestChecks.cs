@@ -57,7 +57,7 @@ internal static class RequestChecks
             throw EtcdErrors.ValueProvided;
         }
 
-        if (request.IgnoreLease && request.Lease != 0)
+        if (request is { IgnoreLease: true, Lease: not 0, PaxosstoreTtl: 0 })
         {
             throw EtcdErrors.LeaseProvided;
         }

@@ -39,32 +39,39 @@ internal static class ToKv
             MaxCreateRevision = request.MaxCreateRevision,
         };
 
-    internal static PutOp ConvertOp(PutRequest request) =>
+    internal static PutOp ConvertOp(PutRequest request, EtcdApiOptions limits) =>
         new(request.Key.Memory, request.Value.Memory)
         {
-            Lease = request.Lease,
+            Lease = request.PaxosstoreTtl == 0 ? request.Lease : 0,
+            TtlSeconds = request.PaxosstoreTtl == 0 ? 0 : ConvertTtl(request.PaxosstoreTtl, limits),
             PreviousKv = request.PrevKv,
             IgnoreValue = request.IgnoreValue,
-            IgnoreLease = request.IgnoreLease,
+            IgnoreLease = request is { IgnoreLease: true, PaxosstoreTtl: 0 },
         };
+
+    /// <summary>Raises a TTL that is too short, and refuses one that is too long, as etcd does.</summary>
+    internal static long ConvertTtl(long seconds, EtcdApiOptions limits) =>
+        seconds <= limits.MaxLeaseTtlSeconds
+            ? Math.Max(seconds, limits.MinLeaseTtlSeconds)
+            : throw EtcdErrors.LeaseTtlTooLarge;
 
     internal static DeleteRangeOp ConvertOp(DeleteRangeRequest request) =>
         new(ConvertRange(request.Key, request.RangeEnd)) { PreviousKvs = request.PrevKv };
 
-    internal static TxnOp ConvertOp(TxnRequest request) =>
+    internal static TxnOp ConvertOp(TxnRequest request, EtcdApiOptions limits) =>
         new(
             [.. request.Compare.Select(ConvertCondition)],
-            [.. request.Success.Select(ConvertOp)],
-            [.. request.Failure.Select(ConvertOp)]
+            [.. request.Success.Select(op => ConvertOp(op, limits))],
+            [.. request.Failure.Select(op => ConvertOp(op, limits))]
         );
 
-    private static KvOp ConvertOp(RequestOp op) =>
+    private static KvOp ConvertOp(RequestOp op, EtcdApiOptions limits) =>
         op.RequestCase switch
         {
             RequestOp.RequestOneofCase.RequestRange => ConvertOp(op.RequestRange),
-            RequestOp.RequestOneofCase.RequestPut => ConvertOp(op.RequestPut),
+            RequestOp.RequestOneofCase.RequestPut => ConvertOp(op.RequestPut, limits),
             RequestOp.RequestOneofCase.RequestDeleteRange => ConvertOp(op.RequestDeleteRange),
-            RequestOp.RequestOneofCase.RequestTxn => ConvertOp(op.RequestTxn),
+            RequestOp.RequestOneofCase.RequestTxn => ConvertOp(op.RequestTxn, limits),
             _ => throw EtcdErrors.KeyNotFound,
         };
 

@@ -180,8 +180,7 @@ internal static class KeyCommands
         var put = new PutOperation(key, context.Get(Value) is { } text ? text : await ReadValueAsync(context));
         if (context.Get(TimeToLive) is { } seconds)
         {
-            var lease = await context.Client.GrantLeaseAsync(TimeSpan.FromSeconds(seconds), context.Cancellation);
-            put = put with { LeaseId = lease.Id };
+            put = put with { TimeToLive = TimeSpan.FromSeconds(seconds) };
         }
 
         var revision = context.Get(IfRevision) is { } expected

@@ -29,6 +29,9 @@ internal sealed class Identity
 
     internal bool HasPassword => !string.IsNullOrEmpty(_user);
 
+    /// <summary>Whether the server has turned out to lack PaxosStore's additions to the API.</summary>
+    internal bool IsEtcd => _isEtcd;
+
     /// <summary>Whether the last attempt to sign in found authentication disabled.</summary>
     internal bool IsIgnored { get; private set; }
 

@@ -30,14 +30,38 @@ internal static class ToWire
             MaxCreateRevision = operation.MaxCreateRevision,
         };
 
-    internal static Wire.PutRequest Put(PutOperation operation) =>
-        new()
+    internal static Wire.PutRequest Put(PutOperation operation)
+    {
+        var request = new Wire.PutRequest
         {
             Key = Wrap(operation.Key),
             Value = Wrap(operation.Value),
             Lease = operation.LeaseId,
             PrevKv = operation.ReturnPrevious,
         };
+        if (operation.TimeToLive is not { } timeToLive)
+        {
+            return request;
+        }
+
+        if (operation.LeaseId != 0)
+        {
+            throw new ArgumentException("Set TimeToLive for a lease of the key's own, or LeaseId, but not both.");
+        }
+
+        // The last two fields make etcd refuse the request; see EtcdExpiry.
+        request.PaxosstoreTtl = Seconds(timeToLive);
+        request.IgnoreLease = true;
+        request.Lease = -1;
+        return request;
+    }
+
+    /// <summary>Rounds a time to live up to whole seconds.</summary>
+    internal static long Seconds(TimeSpan timeToLive)
+    {
+        ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(timeToLive, TimeSpan.Zero);
+        return (long)Math.Ceiling(timeToLive.TotalSeconds);
+    }
 
     internal static Wire.DeleteRangeRequest Delete(DeleteOperation operation) =>
         new()

@@ -80,7 +80,7 @@ public abstract class FacadeTest : IAsyncLifetime, IDisposable
     }
 
     /// <summary>
-    /// Sends a request that must get an error, say that nothing happened, and leave the store as it is.
+    /// Sends a request that must get an error, say that it had no effect, and leave the store as it is.
     /// </summary>
     private protected async Task<FacadeReply> AssertRefusedAsync(
         int status,
@@ -92,7 +92,7 @@ public abstract class FacadeTest : IAsyncLifetime, IDisposable
         var before = Api.Store.View.Revision;
         var reply = await SendAsync(method, target, method is "PUT" ? [1] : null, headers);
         Assert.True(reply.Status == status, $"{method} {target}: {reply.Status} {reply.Text}");
-        var mayBeRepeat = method is "PUT" or "DELETE" && status is not (400 or 405);
+        var mayBeRepeat = method is not ("GET" or "HEAD");
         Assert.Equal(mayBeRepeat ? "attempt-refused" : "did-not-happen", reply.Json.GetProperty("outcome").GetString());
         Assert.Equal(before, Api.Store.View.Revision);
         return reply;

@@ -86,6 +86,45 @@ public sealed class TxnTests : FacadeTest
     public async Task A_condition_in_a_header_is_not_ignored() =>
         AssertInvalid(400, "Put conditions in", await TxnAsync($"{{'then':[{Put}]}}", ("If-Match", "\"9\"")));
 
+    /// <summary>A library repeats a POST after a 504, and may have consumed its body by then.</summary>
+    [Fact]
+    public async Task The_repeat_of_a_stored_transaction_does_not_say_that_it_did_not_happen()
+    {
+        const string Claim = $"{{'if':[{{'key':'b','exists':false}}],'then':[{Put}]}}";
+        Assert.Equal(204, (await TxnAsync(Claim)).Status);
+
+        Testing.FacadeReply[] repeats = [await TxnAsync(Claim), await TxnAsync("")];
+
+        Assert.Equal(
+            [(412, "attempt-refused"), (400, "attempt-refused")],
+            repeats.Select(reply => (reply.Status, reply.Json.GetProperty("outcome").GetString()))
+        );
+    }
+
+    [Theory]
+    [InlineData("Idempotency-Key")]
+    [InlineData("x-idempotency-key")]
+    [InlineData("Repeatability-Request-ID")]
+    public async Task A_write_that_asks_to_be_applied_once_is_refused_and_a_read_or_a_renewal_is_not(string header)
+    {
+        AssertInvalid(400, "is not supported", await TxnAsync($"{{'then':[{Put}]}}", (header, "1")));
+        await PutAsync("/kv/k?ttl=1000", "v");
+        await AssertRefusedAsync(400, "PUT", "/kv/k", (header, "1"));
+        await AssertRefusedAsync(400, "DELETE", "/kv/k", (header, "1"));
+
+        Assert.Equal(200, (await GetAsync("/kv/k", (header, "1"))).Status);
+        Assert.Equal(204, (await RenewAsync("k", (header, "1"))).Status);
+    }
+
+    [Fact]
+    public async Task A_generated_client_takes_the_message_of_its_exception_from_the_detail()
+    {
+        var schemas = (await GetAsync("/openapi.json")).Json.GetProperty("components").GetProperty("schemas");
+        var detail = schemas.GetProperty("Problem").GetProperty("properties").GetProperty("detail");
+
+        Assert.True(detail.GetProperty("x-ms-primary-error-message").GetBoolean());
+    }
+
     [Fact]
     public async Task A_transaction_has_the_limits_of_the_etcd_API()
     {
@@ -108,7 +147,7 @@ public sealed class TxnTests : FacadeTest
     private void AssertInvalid(int status, string advice, Testing.FacadeReply reply)
     {
         Assert.Contains(advice, reply.Json.GetProperty("detail").GetString(), StringComparison.Ordinal);
-        Assert.Equal((status, "did-not-happen"), (reply.Status, reply.Json.GetProperty("outcome").GetString()));
+        Assert.Equal((status, "attempt-refused"), (reply.Status, reply.Json.GetProperty("outcome").GetString()));
         Assert.Equal((1, 0), (Api.Store.View.Revision, Api.Store.View.LeaseCount));
     }
 }

@@ -1,6 +1,7 @@
 using PaxosStore.Testing;
 using PaxosStore.Testing.Blackbox;
 using PaxosStore.Testing.Blackbox.Clients;
+using PaxosStore.Testing.History;
 using PaxosStore.Testing.Processes;
 using Xunit.Abstractions;
 
@@ -124,6 +125,30 @@ public class BlackboxTests(ITestOutputHelper output)
             outcome.Faults.GetValueOrDefault("backup restored")
                 + outcome.Faults.GetValueOrDefault("restores of unknown outcome")
         );
+    }
+
+    /// <summary><c>scripts/campaign.sh akka</c> also has faults that last until a node is downed.</summary>
+    [SkippableFact]
+    public async Task The_facade_actors_of_an_Akka_cluster_are_linearizable_and_confirm_one_owner_of_a_key()
+    {
+        var plan = new RunPlan
+        {
+            Seed = 1,
+            Nodes = 3,
+            IsAkka = true,
+            Flags = ["--snapshot-count", "500"],
+            Before = 3,
+            Faulty = 10,
+            After = 3,
+            Faults = [new PlannedFault(0.2, "isolate", "leader", 5), new PlannedFault(7, "kill", "leader", 2)],
+        };
+
+        var outcome = await RunAsync(plan, "facade actors");
+
+        Assert.All((string[])["partition", "kill -9", AkkaNodes.RemoteAnswers], evidence =>
+            Assert.True(outcome.Faults.GetValueOrDefault(evidence) > 0, evidence)
+        );
+        Assert.True(outcome.Clients[ClientKind.Akka].Sessions > 1, "the key never changed its owner");
     }
 
     /// <summary><c>scripts/campaign.sh broken</c> builds servers with these deliberate bugs.</summary>

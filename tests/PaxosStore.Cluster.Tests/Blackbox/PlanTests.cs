@@ -21,6 +21,15 @@ public class PlanTests
     }
 
     [Fact]
+    public void A_saved_plan_of_an_Akka_cluster_runs_in_one_again()
+    {
+        var json = BlackboxRun.AkkaPlanOf(seed: 7).ToJson();
+
+        Assert.Equal(json, BlackboxRun.AkkaPlanOf(seed: 7).ToJson());
+        Assert.Contains(ClientKind.Akka, RunPlan.FromJson(json).ClientKinds);
+    }
+
+    [Fact]
     public void Every_kind_of_fault_is_planned_by_some_seed() =>
         Assert.Empty(
             FaultTable.Kinds.Except(

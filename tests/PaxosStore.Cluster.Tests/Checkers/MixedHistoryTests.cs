@@ -50,7 +50,10 @@ public class MixedHistoryTests
         var last = Put(ClientKind.DotNet, 40, "k", "c", revision: 5);
         var read = Get(ClientKind.Http, 25, "k", "a", revision: 2);
         bool IsValid(Operation more, int before = RunOptions.MinOperations) =>
-            RunOptions.IsValid(before, ClientCounts.Of([.. Writes, read, more], []));
+            RunOptions.IsValid(
+                before,
+                ClientCounts.Of(BlackboxRun.PlanOf(seed: 1).ClientKinds, [.. Writes, read, more], [])
+            );
 
         Assert.True(IsValid(last));
         Assert.False(IsValid(last, before: RunOptions.MinOperations - 1));

@@ -41,6 +41,19 @@ public class SessionCheckerTests
             Check(Step("a", Renew, 2_000, isAcknowledged ? Yes : null), Step("b", Acquire, 3_500, new(Token: 6)))
         );
 
+    [Theory]
+    [InlineData(true, "final")]
+    [InlineData(false, "")]
+    public void A_former_owner_is_not_confirmed_beside_its_successor(bool isRenewed, string rules) =>
+        Assert.Equal(
+            rules,
+            Check(
+                Step("a", Close, 1_100, new()),
+                Step("b", Acquire, 1_200, new(Token: 6)),
+                Step("a", Renew, 1_300, isRenewed ? Yes : No)
+            )
+        );
+
     [Fact]
     public void Different_locks_are_independent() =>
         Assert.Equal("", Check(Step("b", Acquire, 500, new(Token: 5)) with { Lock = "other" }));

@@ -24,7 +24,7 @@ public sealed partial class RevisionChecker
     {
         _log = log;
         _discarded = log.FindDiscarded();
-        _allowsGaps = operations.Any(o => o.Api is ClientKind.Consul or ClientKind.ZooKeeper);
+        _allowsGaps = operations.Any(o => o.Api is ClientKind.Consul or ClientKind.ZooKeeper or ClientKind.Akka);
         IndexLog();
         IndexRestore();
         _operations = [.. operations.Select(WithRevision)];

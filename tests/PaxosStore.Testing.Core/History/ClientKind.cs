@@ -17,4 +17,7 @@ public enum ClientKind
 
     /// <summary>The HTTP facade. It shares its keys with etcd's API.</summary>
     Http,
+
+    /// <summary>The facade actor of PaxosStore.Akka, in a cluster whose nodes embed the members.</summary>
+    Akka,
 }

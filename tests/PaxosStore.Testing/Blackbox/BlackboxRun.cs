@@ -10,7 +10,7 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Testing.Blackbox;
 
 /// <summary>
-/// Runs clients against real server processes before, during and after the faults of a plan. Then reads the log back,
+/// Runs clients against real processes before, during and after the faults of a plan. Then reads the log back,
 /// compares all members and runs the checkers.
 /// </summary>
 public sealed class BlackboxRun
@@ -25,6 +25,7 @@ public sealed class BlackboxRun
     private readonly ApiPorts _ports = new();
     private readonly List<string> _findings = [];
     private readonly Stopwatch _clock = Stopwatch.StartNew();
+    private AkkaNodes? _nodes;
     private int _acknowledgedBeforeFaults;
     private double _rate;
     private long _events;
@@ -39,6 +40,9 @@ public sealed class BlackboxRun
     public static RunPlan PlanOf(int seed, JournalChoice? journal = null) =>
         journal is { } chosen ? PlanGenerator.FromSeed(seed, chosen) : PlanGenerator.FromSeed(seed);
 
+    /// <summary>Generates the plan for a seed, with members that are embedded in an Akka cluster.</summary>
+    public static RunPlan AkkaPlanOf(int seed) => PlanGenerator.ForAkka(seed);
+
     /// <summary>Gets descriptions of the faults that this machine cannot inject.</summary>
     public static IReadOnlyList<string> Missing => [.. FaultTools.Missing()];
 
@@ -49,6 +53,8 @@ public sealed class BlackboxRun
     private async Task<RunOutcome> RunAsync()
     {
         using var network = new PeerNetwork(_counts);
+        using var nodes = _plan.IsAkka ? new AkkaNodes(network, _plan.Nodes) : null;
+        _nodes = nodes;
         await using var journals = await Journals.StartAsync(_plan.Journal, _plan.Nodes);
         TestCluster? cluster = null;
         try
@@ -71,8 +77,9 @@ public sealed class BlackboxRun
     private ClusterPlan ClusterPlan(PeerNetwork network) =>
         new($"blackbox-{_plan.Seed}", _plan.Nodes, [.. _plan.Flags])
         {
+            Target = _plan.IsAkka ? Target.Application with { Executable = _options.Application } : Target.UnderTest,
             Ports = network.NewPorts,
-            FlagsOf = index => _ports.Allocate($"n{index + 1}"),
+            FlagsOf = index => _nodes?.FlagsOf(index) ?? _ports.Allocate($"n{index + 1}"),
             Token = () => _credentials.Token,
             Wrapper = member =>
                 [
@@ -98,6 +105,7 @@ public sealed class BlackboxRun
             }
 
             await cluster.StartAllAsync();
+            await WaitJoinedAsync(cluster);
 
             // The clients of both APIs compete for the same keys.
             await cluster.Clients[0].ShareAllKeysAsync();
@@ -178,7 +186,7 @@ public sealed class BlackboxRun
     private async Task<bool> LoadAsync(FaultContext context)
     {
         var password = _plan.Has("auth") ? AdminFaults.Password : null;
-        var access = new ClusterAccess(context.Cluster, _ports, _credentials, password);
+        var access = new ClusterAccess(context.Cluster, _ports, _credentials, password) { Nodes = _nodes };
         await using var load = new LoadGenerator(
             context.Cluster,
             _recorder,
@@ -187,14 +195,7 @@ public sealed class BlackboxRun
             ClusterAccess.Timeout,
             usesAllOperations: true
         );
-        for (var i = 0; i < _plan.Clients; i += 2)
-        {
-            load.Add(random => new ConsulClient(access, random));
-            load.Add(random => new ZooKeeperClient(access, random));
-            load.Add(random => new DotNetClient(access, random));
-            load.Add(random => new HttpFacadeClient(access, random));
-        }
-
+        AddOtherClients(load, access);
         await using var locks = new LockWorkload(access, _recorder, _counts, _plan);
         await WarmUpAsync();
         var before = (Operations: _recorder.Acknowledged, Clock: Stopwatch.StartNew());
@@ -226,13 +227,41 @@ public sealed class BlackboxRun
         }
 
         await Task.WhenAll(load.StopAsync(), locks.StopAsync());
+
+        // A decision from the time of the faults may have downed a node since, whose member the final checks need.
+        await WaitJoinedAsync(context.Cluster);
         return true;
     }
+
+    private void AddOtherClients(LoadGenerator load, ClusterAccess access)
+    {
+        for (var i = 0; i < _plan.Clients; i++)
+        {
+            if (access.Nodes is { } nodes)
+            {
+                load.Add(random => new AkkaClient(nodes, _counts, random));
+            }
+            else if (i % 2 == 0)
+            {
+                load.Add(random => new ConsulClient(access, random));
+                load.Add(random => new ZooKeeperClient(access, random));
+                load.Add(random => new DotNetClient(access, random));
+                load.Add(random => new HttpFacadeClient(access, random));
+            }
+        }
+    }
+
+    /// <summary>Waits for the Akka cluster, if the run has one. Downing a node and joining again takes long.</summary>
+    private Task WaitJoinedAsync(TestCluster cluster) =>
+        _nodes?.WaitJoinedAsync(cluster, 2 * _options.RecoveryTimeout) ?? Task.CompletedTask;
 
     /// <summary>Waits for a reply to each kind of client, so that the rate does not include start-up costs.</summary>
     private async Task WarmUpAsync() =>
         await Poll.TryUntilAsync(
-            () => ClientCounts.Of(_recorder.Snapshot(), []).Values.All(counts => counts.Acknowledged > 0),
+            () =>
+                ClientCounts
+                    .Of(_plan.ClientKinds, _recorder.Snapshot(), [])
+                    .Values.All(counts => counts.Acknowledged > 0),
             _options.RecoveryTimeout
         );
 
@@ -269,6 +298,7 @@ public sealed class BlackboxRun
 
     private async Task WaitServingAsync(FaultContext context)
     {
+        await WaitJoinedAsync(context.Cluster);
         foreach (var member in context.Cluster.Members)
         {
             await context.Cluster.WaitServingAsync(member, _options.RecoveryTimeout);
@@ -315,9 +345,14 @@ public sealed class BlackboxRun
 
     private async Task<RunOutcome> EndAsync(TestCluster cluster, RunRecording recording)
     {
+        if (_plan.IsAkka)
+        {
+            _counts.Add(AkkaNodes.Downed, AkkaNodes.CountDowned(cluster));
+        }
+
         _findings.AddRange(recording.Check());
         var operations = _recorder.Snapshot();
-        var clients = ClientCounts.Of(operations, _recorder.SessionSnapshot());
+        var clients = ClientCounts.Of(_plan.ClientKinds, operations, _recorder.SessionSnapshot());
         var isValid = RunOptions.IsValid(_acknowledgedBeforeFaults, clients);
         var verdictWithoutFindings = isValid ? RunVerdict.Passed : RunVerdict.Invalid;
         var outcome = new RunOutcome

@@ -9,21 +9,21 @@ namespace PaxosStore.Testing.Blackbox;
 /// <param name="Locks">The number of granted locks.</param>
 public readonly record struct ClientCounts(long Acknowledged, long Sessions, long Expired, long Locks)
 {
-    /// <summary>Counts the work of every kind of client, including those that did none.</summary>
+    /// <summary>Counts the work of these kinds of clients, including those that did none.</summary>
     public static IReadOnlyDictionary<ClientKind, ClientCounts> Of(
+        IEnumerable<ClientKind> kinds,
         IReadOnlyList<Operation> operations,
         IReadOnlyList<SessionOperation> steps
     ) =>
-        Enum.GetValues<ClientKind>()
-            .ToDictionary(
-                kind => kind,
-                kind => new ClientCounts(
-                    operations.Count(o => o.Api == kind && o.Outcome == Outcome.Ok),
-                    steps.Count(o => o.Api == kind && o.Step == SessionStep.Open),
-                    steps.Where(o => o.Api == kind).GroupBy(o => o.Session).Count(HasExpired),
-                    steps.Count(o => o.Api == kind && o.IsGrant)
-                )
-            );
+        kinds.ToDictionary(
+            kind => kind,
+            kind => new ClientCounts(
+                operations.Count(o => o.Api == kind && o.Outcome == Outcome.Ok),
+                steps.Count(o => o.Api == kind && o.Step == SessionStep.Open),
+                steps.Where(o => o.Api == kind).GroupBy(o => o.Session).Count(HasExpired),
+                steps.Count(o => o.Api == kind && o.IsGrant)
+            )
+        );
 
     /// <summary>Adds up the counts of each kind.</summary>
     public static IReadOnlyDictionary<ClientKind, ClientCounts> Sum(

@@ -86,6 +86,17 @@ internal sealed record InjectedBug(
             Replace: "HasState"
         ),
         new(
+            "renewal-by-former-owner",
+            "The facade actor confirms the renewal of a key that somebody else has taken.",
+            Faults: "any",
+            Project: "PaxosStore.Client",
+            Find: "|| entry.ModRevision != revision",
+            Replace: ""
+        )
+        {
+            IsInApplication = true,
+        },
+        new(
             "repeat-applied",
             "The state machine applies a repeated request again.",
             // Repeats are rare without a change of leader, because members do not resend by timer.
@@ -114,6 +125,9 @@ internal sealed record InjectedBug(
 
     /// <summary>Gets a value indicating whether the bug can stop the cluster.</summary>
     public bool BreaksLiveness { get; private init; }
+
+    /// <summary>Gets a value indicating whether the bug is in the Akka application, and not in the server.</summary>
+    public bool IsInApplication { get; private init; }
 
     /// <summary>Returns the file that holds the expression, and its text with the bug.</summary>
     /// <exception cref="InvalidOperationException">The expression does not occur exactly once.</exception>

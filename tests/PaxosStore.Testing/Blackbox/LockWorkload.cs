@@ -6,6 +6,7 @@ namespace PaxosStore.Testing.Blackbox;
 
 /// <summary>
 /// Runs two competitors for each of five locks. etcd's Lock service and the .NET client share their two locks.
+/// In an Akka cluster, four clients of the facade actors compete for one key instead.
 /// </summary>
 internal sealed class LockWorkload : IAsyncDisposable
 {
@@ -20,6 +21,16 @@ internal sealed class LockWorkload : IAsyncDisposable
     /// <summary>Starts the load immediately.</summary>
     public LockWorkload(ClusterAccess access, HistoryRecorder recorder, FaultCounts counts, RunPlan plan)
     {
+        if (access.Nodes is { } nodes)
+        {
+            for (var i = 0; i < 4; i++)
+            {
+                Start(r => new AkkaClient(nodes, counts, r), $"{KeyPrefix}akka", w => w.CompeteAsync(mayAbandon: true));
+            }
+
+            return;
+        }
+
         for (var i = 0; i < 2; i++)
         {
             Start(r => new EtcdLockClient(access, r), $"{KeyPrefix}etcd-{i}", w => w.CompeteAsync(mayAbandon: true));

@@ -31,9 +31,16 @@ internal sealed class PeerNetwork : IDisposable
     /// <summary>Allocates ports for a new member and starts proxying its peer port.</summary>
     public MemberPorts NewPorts()
     {
-        var ports = new MemberPorts(FreePorts.One(), FreePorts.One(), FreePorts.One());
-        _proxies.Enqueue(new TcpProxy(ports.Advertised, connection => ServeAsync(connection, ports.Peer)));
-        return ports;
+        var peer = FreePorts.One();
+        return new MemberPorts(FreePorts.One(), peer, Proxy(peer, member => member.Ports.Peer == peer));
+    }
+
+    /// <summary>Starts proxying a port of a member's process. Returns the port for the other members.</summary>
+    public int Proxy(int port, Func<MemberProcess, bool> isOwner)
+    {
+        var advertised = FreePorts.One();
+        _proxies.Enqueue(new TcpProxy(advertised, connection => ServeAsync(connection, port, isOwner)));
+        return advertised;
     }
 
     /// <summary>
@@ -87,10 +94,10 @@ internal sealed class PeerNetwork : IDisposable
     /// Proxies one connection. If the calling member cannot be identified, closes the connection so that the member
     /// retries.
     /// </summary>
-    private async Task ServeAsync(TcpProxy.Connection connection, int port)
+    private async Task ServeAsync(TcpProxy.Connection connection, int port, Func<MemberProcess, bool> isOwner)
     {
         var members = _members();
-        var callee = members.FirstOrDefault(n => n.Ports.Peer == port);
+        var callee = members.FirstOrDefault(isOwner);
         var caller = SocketOwners.Of(connection.ClientPort, members);
         if (caller is null || callee is null)
         {

@@ -7,6 +7,17 @@ internal static class PlanGenerator
     private static readonly string[] DatabaseTargets = ["leader", "leader", "follower", "majority", "all"];
     private static readonly int[] SnapshotCounts = [50, 500, 5_000];
 
+    private static readonly string[] AkkaKinds =
+    [
+        "kill",
+        "restart-cluster",
+        "pause",
+        "isolate",
+        "one-way",
+        "partition",
+        "reset",
+    ];
+
     /// <summary>The kinds of faults with their relative frequencies.</summary>
     private static readonly (string Kind, int Weight)[] Weights =
     [
@@ -93,6 +104,36 @@ internal static class PlanGenerator
                 Seconds: Math.Round(0.1 + random.NextDouble() * 3, 1)
             ));
         return plan with { Faults = [.. plan.Faults.Where(f => !IsDiskFault(f)).Concat(added).OrderBy(f => f.At)] };
+    }
+
+    /// <summary>
+    /// Generates a plan of crashes, pauses and partitions for three nodes of an Akka cluster. One fault in three lasts
+    /// long enough for a node to be downed.
+    /// </summary>
+    public static RunPlan ForAkka(int seed)
+    {
+        const int Nodes = 3;
+        const double SecondsUntilDowned = 25;
+        var random = new Random(seed);
+        var count = random.Next(2, 5);
+        var faults = Enumerable
+            .Range(0, int.MaxValue)
+            .Select(_ => DrawFault(random, Nodes, faulty: 25))
+            .Where(fault => AkkaKinds.Contains(fault.Kind))
+            .Take(count)
+            .Select(fault => random.Next(3) == 0 ? fault with { Seconds = fault.Seconds + SecondsUntilDowned } : fault)
+            .OrderBy(fault => fault.At)
+            .ToArray();
+        return new RunPlan
+        {
+            Seed = seed,
+            Nodes = Nodes,
+            IsAkka = true,
+            Flags = ["--snapshot-count", $"{SnapshotCounts[random.Next(SnapshotCounts.Length)]}"],
+            Faulty = Math.Round(faults.Max(fault => fault.At + fault.Seconds), 1),
+            Faults = faults,
+            Journal = random.Next(3) == 0 ? JournalChoice.Sqlite : JournalChoice.Files,
+        };
     }
 
     private static bool IsDiskFault(PlannedFault fault) =>

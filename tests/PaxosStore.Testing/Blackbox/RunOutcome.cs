@@ -1,4 +1,5 @@
 using PaxosStore.Testing.History;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Testing.Blackbox;
 
@@ -69,6 +70,9 @@ public sealed record RunOptions
 
     /// <summary>Gets the directory for the files of failed runs.</summary>
     public required string Failures { get; init; }
+
+    /// <summary>Gets the program that the members of an Akka cluster run.</summary>
+    public string Application { get; init; } = Target.Application.Executable;
 
     /// <summary>Gets a value indicating whether to keep the files of all runs.</summary>
     public bool KeepAll { get; init; }

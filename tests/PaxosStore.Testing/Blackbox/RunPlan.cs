@@ -1,5 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using PaxosStore.Testing.History;
 
 namespace PaxosStore.Testing.Blackbox;
 
@@ -41,6 +42,16 @@ public sealed record RunPlan
     /// <summary>Gets where the members keep their journals.</summary>
     public JournalChoice Journal { get; init; }
 
+    /// <summary>
+    /// Gets whether each member is embedded in a node of an Akka cluster, whose facade actors the clients use.
+    /// </summary>
+    public bool IsAkka { get; init; }
+
+    /// <summary>Gets the kinds of clients. An embedded member serves neither Consul's nor ZooKeeper's API.</summary>
+    [JsonIgnore]
+    public IReadOnlyList<ClientKind> ClientKinds =>
+        IsAkka ? [ClientKind.Etcd, ClientKind.Akka] : [.. Enum.GetValues<ClientKind>().Except([ClientKind.Akka])];
+
     /// <summary>Gets whether the cluster starts from an <see cref="OldBackup"/>.</summary>
     public bool IsOld { get; init; }
 
@@ -57,7 +68,8 @@ public sealed record RunPlan
     public int CompactEvery { get; init; }
 
     /// <summary>
-    /// Gets the number of etcd clients that read and write. Each other kind of client has half as many.
+    /// Gets the number of etcd clients that read and write. The facade actor has as many, and each other kind half as
+    /// many.
     /// </summary>
     public int Clients { get; init; } = 4;
 

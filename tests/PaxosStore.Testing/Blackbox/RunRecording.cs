@@ -124,8 +124,11 @@ internal sealed class RunRecording(
         IReadOnlyDictionary<long, long> seenAt
     )
     {
-        // The keys of locks have no unique values. The session checker covers them.
-        static bool IsRegister(string key) => !key.StartsWith(LockWorkload.KeyPrefix, StringComparison.Ordinal);
+        // The keys of locks have no unique values, and the session checker covers them. No client writes those of the
+        // downing provider.
+        static bool IsRegister(string key) =>
+            !key.StartsWith(LockWorkload.KeyPrefix, StringComparison.Ordinal)
+            && !key.StartsWith(AkkaNodes.KeyPrefix, StringComparison.Ordinal);
         var registers = log with
         {
             Changes = [.. log.Changes.Where(c => IsRegister(c.Key))],

@@ -23,7 +23,7 @@ internal sealed class MemberProcess : IDisposable
         IEnumerable<string> extraFlags
     )
     {
-        _target = plan.Journals.UsesSql ? Target.Managed : plan.Target;
+        _target = plan.Journals.UsesSql && !plan.Target.HasSqlStorage ? Target.Managed : plan.Target;
         _clientScheme = plan.ClientScheme;
         _peerScheme = plan.PeerScheme;
         _securePort = plan.SecurePort;

@@ -6,12 +6,21 @@ namespace PaxosStore.Testing.Processes;
 /// </summary>
 internal sealed record Target(string Name, string Executable)
 {
+    private const string ApplicationProject = "PaxosStore.Testing.Application";
+
     /// <summary>Gets the server of this repository.</summary>
     public static Target PaxosStore { get; } = new("paxosstore", ServerProgram());
 
     /// <summary>Gets the server that was built with the tests. Unlike the native one, it has SQL storage.</summary>
     public static Target Managed { get; } =
         new("paxosstore", GetBuiltPath("PaxosStore.Server", "PaxosStore.Server.dll"));
+
+    /// <summary>Gets the program that embeds a member in a node of an Akka cluster. It takes the server's flags.</summary>
+    public static Target Application { get; } =
+        new("paxosstore", GetBuiltPath(ApplicationProject, $"{ApplicationProject}.dll", folder: "tests"))
+        {
+            HasSqlStorage = true,
+        };
 
     /// <summary>Gets the etcd 3.5 server that scripts/install-test-tools.sh installs.</summary>
     public static Target Etcd { get; } = new("etcd", "/opt/etcd-3.5/bin/etcd");
@@ -24,6 +33,9 @@ internal sealed record Target(string Name, string Executable)
 
     /// <summary>Gets the server under test.</summary>
     public static Target UnderTest { get; } = TestEnvironment.TargetsEtcd ? Etcd : PaxosStore;
+
+    /// <summary>Gets whether the program surely has SQL storage. If not, <see cref="Managed"/> runs instead.</summary>
+    public bool HasSqlStorage { get; private init; }
 
     /// <summary>Gets a value indicating whether the target is etcd.</summary>
     public bool IsEtcd => Name != "paxosstore";
@@ -58,9 +70,9 @@ internal sealed record Target(string Name, string Executable)
     private static string ServerProgram() =>
         TestEnvironment.Server ?? GetBuiltPath("PaxosStore.Server", "PaxosStore.Server.dll");
 
-    private static string GetBuiltPath(string project, string file)
+    private static string GetBuiltPath(string project, string file, string folder = "src")
     {
         var configuration = Repository.Configuration;
-        return Path.Combine(Repository.Root, "src", project, "bin", configuration, "net10.0", file);
+        return Path.Combine(Repository.Root, folder, project, "bin", configuration, "net10.0", file);
     }
 }

@@ -61,7 +61,9 @@ internal sealed class BlackboxCampaign(Options options)
         var runs = options.Runs ?? (options.Time is null ? 1 : int.MaxValue);
         for (var i = 0; i < runs && clock.Elapsed < (options.Time ?? TimeSpan.MaxValue); i++)
         {
-            yield return BlackboxRun.PlanOf(first + i, options.Journal);
+            yield return options.IsAkka
+                ? BlackboxRun.AkkaPlanOf(first + i)
+                : BlackboxRun.PlanOf(first + i, options.Journal);
         }
     }
 

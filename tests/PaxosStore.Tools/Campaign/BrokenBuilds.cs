@@ -64,13 +64,14 @@ internal sealed class BrokenBuilds(Options options)
         var result = new BrokenResult(Results.Stamp(), name, bug.Description, null, runs);
         var plans = Enumerable
             .Range(options.Seed ?? 1, 1_000_000)
-            .Select(seed => BlackboxRun.PlanOf(seed))
+            .Select(seed => bug.IsInApplication ? BlackboxRun.AkkaPlanOf(seed) : BlackboxRun.PlanOf(seed))
             .Where(p => Fits(p, bug.Faults));
         foreach (var (plan, run) in plans.Take(runs).Select((p, i) => (p, i + 1)))
         {
             var settings = BlackboxCampaign.Settings(options) with
             {
                 Failures = Path.Combine(Results.Folder, "broken", name),
+                Application = Path.Combine(folder, "out", Path.GetFileName(Target.Application.Executable)),
             };
             var outcome = await BlackboxRun.RunAsync(plan, settings);
             Console.WriteLine(
@@ -111,10 +112,11 @@ internal sealed class BrokenBuilds(Options options)
             Repository.Root
         );
 
-    /// <summary>Copies the published server and replaces the assemblies that contain the bug.</summary>
+    /// <summary>Copies the published server or the application, and replaces the assemblies that contain the bug.</summary>
     private async Task BuildAsync(InjectedBug bug, string folder)
     {
-        await ExecuteAsync("sh", ["-c", $"rm -rf out && cp -r '{_originalBuild}' out"], folder);
+        var build = bug.IsInApplication ? Path.GetDirectoryName(Target.Application.Executable) : _originalBuild;
+        await ExecuteAsync("sh", ["-c", $"rm -rf out && cp -r '{build}' out"], folder);
         var (file, broken) = bug.ApplyTo(folder);
         var original = await File.ReadAllTextAsync(file);
         await File.WriteAllTextAsync(file, broken);
@@ -124,6 +126,8 @@ internal sealed class BrokenBuilds(Options options)
                 "build",
                 "-c",
                 "Release",
+                "-f",
+                "net10.0",
                 $"src/{bug.Project}",
                 "-o",
                 "built",

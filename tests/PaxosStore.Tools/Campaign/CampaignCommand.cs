@@ -19,12 +19,22 @@ internal static class CampaignCommand
         """;
 
     private static readonly Option<int?> Seed = new("--seed") { Description = "The first seed.", HelpName = "N" };
-    private static readonly Option<int?> Runs = Flags.Count("--runs", "The number of runs. One takes 20 to 40 s.");
+    private static readonly Option<int?> Runs = Flags.Count("--runs", "The number of runs. One takes 20 to 90 s.");
     private static readonly Option<bool> Keep = new("--keep") { Description = "Keeps the files of runs that passed." };
     private static readonly Option<int?> Jobs = Flags.Count("--jobs", "The simulator's threads.", 1);
 
     public static Command Create() =>
-        new("campaign", Description) { Blackbox(), Simulate(), Nightly(), Broken(), Check(), Plan(), WriteReport() };
+        new("campaign", Description)
+        {
+            Blackbox(),
+            Akka(),
+            Simulate(),
+            Nightly(),
+            Broken(),
+            Check(),
+            Plan(),
+            WriteReport(),
+        };
 
     private static Command Blackbox()
     {
@@ -54,6 +64,27 @@ internal static class CampaignCommand
                 Plan = parsed.GetValue(plan),
                 Journal = parsed.GetValue(journal) is { } name ? Journals.Parse(name) : null,
             };
+            return await new BlackboxCampaign(options).RunAsync() ? 0 : 1;
+        });
+        return command;
+    }
+
+    private static Command Akka()
+    {
+        var time = Time(ArgumentArity.ZeroOrOne);
+        var command = new Command(
+            "akka",
+            "Runs the facade actor in an Akka cluster with embedded members under faults."
+        )
+        {
+            time,
+            Seed,
+            Runs,
+            Keep,
+        };
+        command.SetAction(async parsed =>
+        {
+            var options = ReadOptions(parsed) with { Time = parsed.GetValue(time), IsAkka = true };
             return await new BlackboxCampaign(options).RunAsync() ? 0 : 1;
         });
         return command;

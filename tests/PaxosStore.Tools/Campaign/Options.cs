@@ -15,6 +15,8 @@ internal sealed record Options
 
     public JournalChoice? Journal { get; init; }
 
+    public bool IsAkka { get; init; }
+
     public string? Name { get; init; }
 
     public bool Keep { get; init; }

@@ -12,6 +12,9 @@ internal sealed record ClusterAccess(TestCluster Cluster, ApiPorts Ports, Creden
     /// <summary>Gets the time limit of one request.</summary>
     public static TimeSpan Timeout { get; } = TimeSpan.FromSeconds(3);
 
+    /// <summary>Gets the Akka cluster that embeds the members, or null if they are servers.</summary>
+    public AkkaNodes? Nodes { get; init; }
+
     /// <summary>Returns a random member, other than <paramref name="except"/> if possible.</summary>
     public MemberProcess AnyMember(Random random, string except)
     {

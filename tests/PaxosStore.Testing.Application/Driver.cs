@@ -1,0 +1,69 @@
+using Akka.Actor;
+using Akka.Cluster;
+using PaxosStore.AkkaNet;
+using PaxosStore.AkkaNet.Messages;
+using PaxosStore.Client;
+
+namespace PaxosStore.Testing.Application;
+
+/// <summary>Turns each call of the harness into one message to a facade actor, on this node or on another.</summary>
+internal sealed class Driver(ActorSystem system)
+{
+    /// <summary>Returns the incarnations that this node sees as up, or none while any is in another state.</summary>
+    public string[] ListHealthyNodes()
+    {
+        var state = Cluster.Get(system).State;
+        return state.Unreachable.IsEmpty && state.Members.All(member => member.Status == MemberStatus.Up)
+            ? [.. state.Members.Select(member => $"{member.UniqueAddress}")]
+            : [];
+    }
+
+    public async Task<FacadeAnswer> AskAsync(FacadeCall call)
+    {
+        var cluster = Cluster.Get(system);
+        var members = cluster.State.Members;
+        var node = members.IsEmpty ? cluster.SelfAddress : members[call.Node % members.Count].Address;
+        var isRemote = node != cluster.SelfAddress;
+        var local = PaxosStoreExtension.Get(system).Facade;
+        ICanTell facade = isRemote ? system.ActorSelection(local.Path.ToStringWithAddress(node)) : local;
+        try
+        {
+            return await AskAsync(facade, call) with { IsRemote = isRemote };
+        }
+        catch (PaxosStoreException e)
+        {
+            return new FacadeAnswer { Error = e.Message, MayHaveHappened = e.Outcome == Outcome.Unknown };
+        }
+    }
+
+    private static async Task<FacadeAnswer> AskAsync(ICanTell facade, FacadeCall call)
+    {
+        switch (call.Request)
+        {
+            case FacadeRequest.Get:
+                var read = await facade.AskAsync(new Get(call.Key), call.Timeout);
+                return new FacadeAnswer(Succeeded: true, read.Revision)
+                {
+                    Value = read.Entry?.Value.ToString(),
+                    ModRevision = read.Entry?.ModRevision ?? 0,
+                };
+            case FacadeRequest.Put:
+                var put = await facade.AskAsync(new Put(call.Key, call.Value), call.Timeout);
+                return new FacadeAnswer(Succeeded: true, put.Revision);
+            case FacadeRequest.CompareAndSet:
+                var swap = new CompareAndSet(call.Key, call.Revision, call.Value) { TimeToLive = call.TimeToLive };
+                var swapped = await facade.AskAsync(swap, call.Timeout);
+                return new FacadeAnswer(swapped.Succeeded, swapped.Revision);
+            case FacadeRequest.Renew:
+                var renewal = await facade.AskAsync(new Renew(call.Key, call.Revision), call.Timeout);
+                return new FacadeAnswer(renewal.Renewed);
+            case FacadeRequest.DeleteIf:
+                var isUnchanged = Condition.ModRevision(call.Key, call.Revision);
+                var delete = new Txn(Transaction.If(isUnchanged).Then(Operation.Delete(call.Key)));
+                var deleted = await facade.AskAsync(delete, call.Timeout);
+                return new FacadeAnswer(deleted.Succeeded, deleted.Revision);
+            default:
+                throw new ArgumentOutOfRangeException(nameof(call));
+        }
+    }
+}

@@ -1,0 +1,77 @@
+using System.Globalization;
+using Akka.Cluster.Hosting;
+using Akka.Hosting;
+using Akka.Remote.Hosting;
+using Microsoft.Extensions.Configuration;
+using PaxosStore.AkkaNet;
+using PaxosStore.Embedded;
+
+namespace PaxosStore.Testing.Application;
+
+/// <summary>
+/// Reads the flags of the server, so that the harness starts this program like any member. The flags that begin with
+/// <c>--app-</c> have the ports of the application.
+/// </summary>
+internal sealed class Flags(string[] arguments)
+{
+    public const string SystemName = "blackbox";
+
+    private const string Host = "127.0.0.1";
+
+    // Starting three processes at once can take this long on a busy machine.
+    private const string SlowStart = "akka { logger-startup-timeout = 60s, remote.startup-timeout = 60s }";
+
+    private readonly IConfiguration _values = new ConfigurationBuilder().AddCommandLine(arguments).Build();
+
+    public string DriverUrl => $"http://{Host}:{Port("app-driver-port")}";
+
+    public void Configure(EmbeddedOptions options)
+    {
+        // The watch checker must know every compaction.
+        options.CompactionRetention = TimeSpan.Zero;
+        foreach (var (flag, value) in _values.GetChildren().Select(section => (section.Key, section.Value!)))
+        {
+            switch (flag)
+            {
+                case "name":
+                    options.Name = value;
+                    break;
+                case "data-dir":
+                    options.DataDirectory = value;
+                    break;
+                case "listen-client-urls":
+                    options.ListenClientUrl = value;
+                    break;
+                case "listen-peer-urls":
+                    options.ListenPeerUrl = value;
+                    break;
+                case "initial-cluster":
+                    foreach (var member in value.Split(',').Select(entry => entry.Split('=')))
+                    {
+                        options.Members[member[0]] = member[1];
+                    }
+
+                    break;
+                case "advertise-client-urls" or "initial-advertise-peer-urls":
+                    // An embedded member derives these from ListenClientUrl and Members.
+                    break;
+                case var _ when !flag.StartsWith("app-", StringComparison.Ordinal):
+                    options.Settings[flag] = value;
+                    break;
+            }
+        }
+    }
+
+    public void Configure(AkkaConfigurationBuilder akka)
+    {
+        var seeds = _values["app-seed-ports"]!.Split(',').Select(port => $"akka.tcp://{SystemName}@{Host}:{port}");
+        akka.ConfigureLoggers(loggers => loggers.ClearLoggers().AddLoggerFactory())
+            .AddHocon(SlowStart, HoconAddMode.Prepend)
+            .WithRemoting(Host, Port("app-akka-port"), Host, Port("app-public-port"))
+            .WithClustering(new ClusterOptions { SeedNodes = [.. seeds] })
+            .WithPaxosStore()
+            .WithPaxosDowning();
+    }
+
+    private int Port(string flag) => int.Parse(_values[flag]!, CultureInfo.InvariantCulture);
+}

@@ -1,0 +1,54 @@
+namespace PaxosStore.Testing;
+
+/// <summary>How the black box talks to <c>PaxosStore.Testing.Application</c>: JSON over HTTP, and its log.</summary>
+internal static class FacadeProtocol
+{
+    /// <summary>Takes a <see cref="FacadeCall"/>, and returns a <see cref="FacadeAnswer"/>.</summary>
+    public const string CallPath = "/facade";
+
+    /// <summary>Returns the nodes of the Akka cluster, or none while one of them is not up and reachable.</summary>
+    public const string NodesPath = "/nodes";
+
+    public const string DownedLine = "this node was downed, and starts again";
+}
+
+/// <summary>The message that the application sends to a facade actor.</summary>
+internal enum FacadeRequest
+{
+    Get,
+    Put,
+    CompareAndSet,
+    Renew,
+
+    /// <summary>A transaction that deletes the key if it still has the revision.</summary>
+    DeleteIf,
+}
+
+/// <summary>One request to a facade actor.</summary>
+internal sealed record FacadeCall(FacadeRequest Request, string Key, string Value = "", long Revision = 0)
+{
+    public TimeSpan? TimeToLive { get; init; }
+
+    /// <summary>Gets a number that selects the facade's node among those of the Akka cluster.</summary>
+    public int Node { get; init; }
+
+    /// <summary>Gets how long the application waits for the reply.</summary>
+    public TimeSpan Timeout { get; init; }
+}
+
+/// <summary>The reply of a facade actor. The revision is that of the store.</summary>
+internal sealed record FacadeAnswer(bool Succeeded = false, long Revision = 0)
+{
+    public string? Value { get; init; }
+
+    public long ModRevision { get; init; }
+
+    /// <summary>Gets whether the message went to another node.</summary>
+    public bool IsRemote { get; init; }
+
+    /// <summary>Gets why the request has failed, or null.</summary>
+    public string? Error { get; init; }
+
+    /// <summary>Gets whether the request may have changed the store although it has failed.</summary>
+    public bool MayHaveHappened { get; init; }
+}
