@@ -9,13 +9,22 @@ namespace PaxosStore.Testing.Application;
 /// <summary>Turns each call of the harness into one message to a facade actor, on this node or on another.</summary>
 internal sealed class Driver(ActorSystem system)
 {
-    /// <summary>Returns the incarnations that this node sees as up, or none while any is in another state.</summary>
-    public string[] ListHealthyNodes()
+    /// <summary>
+    /// Returns the nodes of the cluster once it is at rest, and none before. Until the downing provider has recorded
+    /// exactly these nodes, it still writes to the store, and may down one of them.
+    /// </summary>
+    public async Task<string[]> ListSettledNodesAsync(CancellationToken cancellation)
     {
         var state = Cluster.Get(system).State;
-        return state.Unreachable.IsEmpty && state.Members.All(member => member.Status == MemberStatus.Up)
-            ? [.. state.Members.Select(member => $"{member.UniqueAddress}")]
-            : [];
+        if (!state.Unreachable.IsEmpty || state.Members.Any(member => member.Status != MemberStatus.Up))
+        {
+            return [];
+        }
+
+        var store = PaxosStoreExtension.Get(system).Client;
+        var roster = await store.GetJsonAsync<Roster>($"akka/clusters/{system.Name}/roster", cancellation);
+        var nodes = state.Members.Select(node => $"{node.Address.Host}:{node.Address.Port}#{node.UniqueAddress.Uid}");
+        return roster is { Caller: null } && nodes.ToHashSet().SetEquals(roster.Survivors) ? roster.Survivors : [];
     }
 
     public async Task<FacadeAnswer> AskAsync(FacadeCall call)
@@ -66,4 +75,7 @@ internal sealed class Driver(ActorSystem system)
                 throw new ArgumentOutOfRangeException(nameof(call));
         }
     }
+
+    /// <summary>The downing provider's record. It has a caller while a roll call runs.</summary>
+    private sealed record Roster(string[] Survivors, string? Caller);
 }

@@ -35,7 +35,7 @@ static async Task<bool> RunUntilDownedAsync(Flags flags)
     var system = app.Services.GetRequiredService<ActorSystem>();
     var driver = new Driver(system);
     app.MapPost(FacadeProtocol.CallPath, driver.AskAsync);
-    app.MapGet(FacadeProtocol.NodesPath, driver.ListHealthyNodes);
+    app.MapGet(FacadeProtocol.NodesPath, driver.ListSettledNodesAsync);
     await app.StartAsync();
     Console.WriteLine("ready to serve client requests");
 

@@ -6,7 +6,7 @@ internal static class FacadeProtocol
     /// <summary>Takes a <see cref="FacadeCall"/>, and returns a <see cref="FacadeAnswer"/>.</summary>
     public const string CallPath = "/facade";
 
-    /// <summary>Returns the nodes of the Akka cluster, or none while one of them is not up and reachable.</summary>
+    /// <summary>Returns the nodes of the Akka cluster, or none until the cluster is at rest.</summary>
     public const string NodesPath = "/nodes";
 
     public const string DownedLine = "this node was downed, and starts again";

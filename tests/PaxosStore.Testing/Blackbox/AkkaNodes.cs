@@ -55,7 +55,7 @@ internal sealed class AkkaNodes : IDisposable
         return (await reply.EnsureSuccessStatusCode().Content.ReadFromJsonAsync<FacadeAnswer>(limit.Token))!;
     }
 
-    /// <summary>Waits until all nodes are up and reachable in one Akka cluster, as each of them sees it.</summary>
+    /// <summary>Waits until all nodes are up in one Akka cluster, and the downing provider has recorded them.</summary>
     public Task WaitJoinedAsync(TestCluster cluster, TimeSpan limit) =>
         Poll.UntilAsync(
             "all nodes are in one Akka cluster",
@@ -82,7 +82,7 @@ internal sealed class AkkaNodes : IDisposable
         }
         catch (Exception e) when (e is HttpRequestException or OperationCanceledException)
         {
-            // The node is down, or is starting.
+            // The node is down, is starting, or can't read the store.
             return [];
         }
     }
