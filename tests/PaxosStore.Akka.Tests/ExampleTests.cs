@@ -117,21 +117,14 @@ public sealed class ExampleTests : StoreTestKit
     }
 
     [Fact]
-    public void The_fragment_of_the_package_README_compiles()
+    public void The_program_of_the_guide_compiles_with_its_fragment_and_that_of_the_package_README()
     {
         const string marker = "using var host";
-        var fragment = Assert.Single(Blocks("src/PaxosStore.Akka/README.md", "csharp"));
-        var program = File.ReadAllText(Path.Combine(Repository.Root, "samples", "Facade", "Program.cs"));
+        var setup = Assert.Single(Blocks("src/PaxosStore.Akka/README.md", "csharp"));
+        var program = string.Concat(Blocks(Guide, "csharp"));
         Assert.Contains(marker, program);
-        Compile(program.Replace(marker, fragment + marker));
+        Compile(program.Replace(marker, setup + marker));
     }
-
-    [Fact]
-    public void The_fragment_of_the_guide_compiles() =>
-        Compile(
-            "using PaxosStore.AkkaNet; using PaxosStore.AkkaNet.Messages; var store = Akka.Actor.ActorRefs.Nobody;"
-                + Blocks(Guide, "csharp").Single()
-        );
 
     [Fact]
     public async Task The_HOCON_of_the_guide_selects_downing_the_lease_and_discovery()

@@ -380,7 +380,7 @@ public abstract class ContractTests(ContractTests.SharedStore shared) : IAsyncLi
         return store.Client ?? _clients[1];
     }
 
-    /// <summary>Counts the leases that were granted for an <see cref="Hour"/>. Those of other tests may expire.</summary>
+    /// <summary>Counts the leases of an <see cref="Hour"/>. The shorter ones of other tests may expire.</summary>
     private async Task<int> CountLeasesAsync()
     {
         using var http = new HttpClient { BaseAddress = new Uri($"{shared.Store!.Endpoint}/v3/lease/") };

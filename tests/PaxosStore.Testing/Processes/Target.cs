@@ -15,7 +15,7 @@ internal sealed record Target(string Name, string Executable)
     public static Target Managed { get; } =
         new("paxosstore", GetBuiltPath("PaxosStore.Server", "PaxosStore.Server.dll"));
 
-    /// <summary>Gets the program that embeds a member in a node of an Akka cluster. It takes the server's flags.</summary>
+    /// <summary>Gets the program that embeds a member in an Akka cluster's node. It takes the server's flags.</summary>
     public static Target Application { get; } =
         new("paxosstore", GetBuiltPath(ApplicationProject, $"{ApplicationProject}.dll", folder: "tests"))
         {

@@ -112,7 +112,7 @@ internal sealed class BrokenBuilds(Options options)
             Repository.Root
         );
 
-    /// <summary>Copies the published server or the application, and replaces the assemblies that contain the bug.</summary>
+    /// <summary>Copies the published server or the application, and replaces the assembly with the bug.</summary>
     private async Task BuildAsync(InjectedBug bug, string folder)
     {
         var build = bug.IsInApplication ? Path.GetDirectoryName(Target.Application.Executable) : _originalBuild;
