@@ -227,9 +227,6 @@ public sealed class BlackboxRun
         }
 
         await Task.WhenAll(load.StopAsync(), locks.StopAsync());
-
-        // A decision from the time of the faults may have downed a node since, whose member the final checks need.
-        await WaitJoinedAsync(context.Cluster);
         return true;
     }
 
