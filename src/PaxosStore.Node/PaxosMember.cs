@@ -54,6 +54,7 @@ public sealed class PaxosMember : IAsyncDisposable
     private readonly MemberServices _services;
     private readonly IActorRef _supervisor;
     private readonly ITimer _ticks;
+    private volatile Task _starting = Task.CompletedTask;
     private volatile Task _journalClosed = Task.CompletedTask;
     private volatile bool _isTerminating;
     private volatile bool _isAborted;
@@ -178,7 +179,8 @@ public sealed class PaxosMember : IAsyncDisposable
     /// <summary>
     /// Starts a member in five stages: survey, join, commit, replay, and the actors of the Paxos roles. Each stage
     /// needs the result of the one before it. The caller gets the member after the first, because the others can wait
-    /// for peers or for a long journal. Meanwhile the member reports its status, and can be stopped.
+    /// for peers or for a long journal. Meanwhile the member reports its status. A failure in a later stage
+    /// completes <see cref="Failed"/>, and a stop cancels that stage and waits for it.
     /// </summary>
     internal static PaxosMember Start(
         MemberSettings settings,
@@ -199,7 +201,8 @@ public sealed class PaxosMember : IAsyncDisposable
         try
         {
             // 1. Survey: lock and read the directory, load its snapshot, and make a plan: resume, restore a backup, or
-            // find a cluster. A directory that fits no plan is refused here, before any of its files has changed.
+            // find a cluster. A directory that fits no plan is refused here, before any of its files has changed. A new
+            // directory then stores its ID, so that the peers recognize it if the member crashes while it joins.
             writer = settings.Sql?.CreateWriter(settings.AkkaOverrides);
             var database = writer is null ? null : new DatabaseSurvey(settings, writer, log, cancellation);
             start = MemberStart.Survey(settings, directory, log, database);
@@ -249,6 +252,7 @@ public sealed class PaxosMember : IAsyncDisposable
             // 4. Replay: rebuild the three roles from the journal, start the disk's workers, and apply the chosen
             // values that follow the snapshot. The newest ones stay in memory, and the learner applies them below.
             var startup = committed.Replay(services.Applier, services.Workers, stopping);
+            stopping.ThrowIfCancellationRequested();
             services.Load(startup);
 
             // 5. Start the actors. Each gets its own role and no other. The monitor acts on their findings, for example
@@ -337,6 +341,7 @@ public sealed class PaxosMember : IAsyncDisposable
         _journalClosed = CloseAsync(_journalWriter);
         await Task.WhenAny(_journalClosed, Task.Delay(StopTimeout)).ConfigureAwait(false);
         await TerminateAsync().ConfigureAwait(false);
+        _store.Inbox.Close();
         RecordJournalEnd();
         await KeepCorruptJournalAsync().ConfigureAwait(false);
         _tls?.Dispose();
@@ -352,7 +357,7 @@ public sealed class PaxosMember : IAsyncDisposable
     private void ContinueStart(Func<CancellationToken, Task> stages)
     {
         var stopping = _stopping.Token;
-        _ = Task.Run(
+        _starting = Task.Run(
             async () =>
             {
                 try
@@ -426,12 +431,13 @@ public sealed class PaxosMember : IAsyncDisposable
     }
 
     /// <summary>
-    /// Waits for the actors and their work on the disk. The last steps of a snapshot can't be cancelled, and must not
-    /// change files after another member has opened the directory.
+    /// Waits for the start, the actors and their work on the disk. The last steps of a commit or a snapshot can't be
+    /// cancelled, and must not change files after another member has opened the directory.
     /// </summary>
     private async Task WaitForActorsAsync()
     {
         await _system.WhenTerminated.ConfigureAwait(false);
+        await _starting.ConfigureAwait(false);
         await _context.Facts.Learner.SnapshotWork.ConfigureAwait(false);
         await _journalClosed.ConfigureAwait(false);
     }

@@ -51,6 +51,8 @@ public sealed class AkkaConfigTests
     [InlineData("akka.actor.deployment { /paxosstore/acceptor { remote = \"akka.tcp://x@h:1\" } }", "one actor")]
     [InlineData("akka.actor.deployment { \"/paxosstore/*\" { router = round-robin-pool } }", "one actor")]
     [InlineData("akka.persistence.journal.plugin = akka.persistence.journal.inmem", "--storage-connection")]
+    [InlineData("akka.persistence.journal.files.class = Akka.Persistence.Journal.MemoryJournal", "durable")]
+    [InlineData("akka.persistence.journal.sql.class = Akka.Persistence.Sql.Journal.SqlWriteJournal", "durable")]
     public void A_setting_that_cannot_work_is_refused_before_any_file_is_written(string hocon, string reason)
     {
         var directory = Path.Combine(Path.GetTempPath(), $"paxosstore-{Guid.NewGuid():N}");
@@ -65,6 +67,7 @@ public sealed class AkkaConfigTests
 
     [Theory]
     [InlineData("akka.actor.provider = remote")]
+    [InlineData("akka.actor.provider = \"Akka.Remote.RemoteActorRefProvider, Akka.Remote\"")]
     [InlineData("akka.remote.enabled-transports = [\"akka.remote.peers\"]")]
     [InlineData("akka.remote.peers.applied-adapters = []")]
     [InlineData("akka.remote.use-passive-connections = false")]

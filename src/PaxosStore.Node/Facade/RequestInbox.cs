@@ -27,6 +27,7 @@ internal sealed class RequestInbox
     private readonly Channel<PendingChange> _changes = CreateChannel<PendingChange>(64);
     private IActorRef _facade = ActorRefs.Nobody;
     private int _signalled;
+    private int _closed;
 
     // All linearizable reads that the facade has not taken yet share this one, so no caller can fill a queue of reads.
     private PendingRead? _nextRead;
@@ -77,8 +78,24 @@ internal sealed class RequestInbox
         }
     }
 
-    private static Channel<T> CreateChannel<T>(int capacity) =>
-        Channel.CreateBounded<T>(new BoundedChannelOptions(capacity) { SingleReader = true });
+    /// <summary>Fails the waiting requests and all later ones, because no facade will drain them any more.</summary>
+    public void Close()
+    {
+        Interlocked.Exchange(ref _closed, 1);
+        while (_writes.Reader.TryRead(out var write))
+        {
+            write.Completion.TrySetException(new KvException(KvErrorCode.Stopped));
+        }
+
+        while (_changes.Reader.TryRead(out var change))
+        {
+            change.Completion.TrySetException(new KvException(KvErrorCode.Stopped));
+        }
+
+        Interlocked.Exchange(ref _nextRead, null)?.Completion.TrySetException(new KvException(KvErrorCode.Stopped));
+    }
+
+    private static Channel<T> CreateChannel<T>(int capacity) => Channel.CreateBounded<T>(capacity);
 
     private void Submit<T>(ChannelWriter<T> channel, T item)
     {
@@ -95,6 +112,11 @@ internal sealed class RequestInbox
         if (Interlocked.Exchange(ref _signalled, 1) == 0)
         {
             _facade.Tell(Submitted.Instance, ActorRefs.NoSender);
+        }
+
+        if (Volatile.Read(ref _closed) == 1)
+        {
+            Close();
         }
     }
 }

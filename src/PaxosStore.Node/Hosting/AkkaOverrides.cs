@@ -18,7 +18,6 @@ internal static class AkkaOverrides
     // The member's own value is the only one that works.
     private static readonly (string Key, string Reason)[] Fixed =
     [
-        ("akka.actor.provider", "members need Akka.Remote, and form no Akka cluster: their quorums come from the log"),
         ("akka.actor.serializers.paxosstore", OwnFormat),
         ("akka.remote.enabled-transports", OwnTransport),
         ("akka.remote.peers.transport-class", OwnTransport),
@@ -36,6 +35,10 @@ internal static class AkkaOverrides
         ("akka.actor.serialize-creators", "a member's actors are created from objects that stay in the process"),
     ];
 
+    private static readonly string[] RemoteProvider = ["remote", "Akka.Remote.RemoteActorRefProvider,Akka.Remote"];
+
+    private static readonly string[] Journals = ["akka.persistence.journal.files", "akka.persistence.journal.sql"];
+
     private static readonly string[] OtherTransports = ["dot-netty", "helios", "artery", "classic", "netty"];
 
     private static readonly string[] Durations =
@@ -51,6 +54,23 @@ internal static class AkkaOverrides
     /// <exception cref="MemberStartupException">A setting can't work. The message gives the reason.</exception>
     public static void Check(Config user, Config own)
     {
+        const string Provider = "akka.actor.provider";
+        RefuseIf(
+            user.HasPath(Provider) && !RemoteProvider.Contains(Read(user.GetValue(Provider))?.Replace(" ", "")),
+            Provider,
+            "members need Akka.Remote, and form no Akka cluster: their quorums come from the log"
+        );
+
+        foreach (var key in Journals.Select(journal => $"{journal}.class"))
+        {
+            RefuseIf(
+                user.HasPath(key)
+                    && Read(user.GetValue(key))?.StartsWith("PaxosStore.", StringComparison.Ordinal) != true,
+                key,
+                "only the member's own journals make a vote durable before it leaves"
+            );
+        }
+
         foreach (var (key, reason) in Fixed)
         {
             RefuseIf(user.HasPath(key) && Read(user.GetValue(key)) != Read(own.GetValue(key)), key, reason);

@@ -157,8 +157,16 @@ public sealed class NonVoterScenarios
 
         // Among voters with equal limits, the order of their random IDs decides which one the settings name.
         Assert.Equal(
-            before.Cluster.Settings with { QuotaMember = 0, MemoryMember = 0 },
-            view.Cluster.Settings with { QuotaMember = 0, MemoryMember = 0 }
+            before.Cluster.Settings with
+            {
+                QuotaMember = 0,
+                MemoryMember = 0,
+            },
+            view.Cluster.Settings with
+            {
+                QuotaMember = 0,
+                MemoryMember = 0,
+            }
         );
     }
 }
