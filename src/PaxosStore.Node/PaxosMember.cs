@@ -35,7 +35,6 @@ public sealed class PaxosMember : IAsyncDisposable
     private readonly ILogger _log;
     private readonly DataDirectory _directory;
     private readonly IJournalWriter? _journalWriter;
-    private readonly bool _hasThrottler;
     private readonly KvStateMachine _state = new();
     private readonly PaxosKvStore _store;
     private readonly StoreAdmin _admin;
@@ -55,8 +54,10 @@ public sealed class PaxosMember : IAsyncDisposable
     private readonly MemberServices _services;
     private readonly IActorRef _supervisor;
     private readonly ITimer _ticks;
+    private volatile Task _starting = Task.CompletedTask;
     private volatile Task _journalClosed = Task.CompletedTask;
     private volatile bool _isTerminating;
+    private volatile bool _isAborted;
     private int _disposed;
 
     private PaxosMember(
@@ -64,7 +65,6 @@ public sealed class PaxosMember : IAsyncDisposable
         ILogger log,
         DataDirectory directory,
         IJournalWriter? journalWriter,
-        bool throttler,
         IMeterFactory? meters,
         TimeProvider time,
         IBackupSchedule? backups,
@@ -75,7 +75,6 @@ public sealed class PaxosMember : IAsyncDisposable
         _log = log;
         _directory = directory;
         _journalWriter = journalWriter;
-        _hasThrottler = throttler;
 
         _writers = new FactWriters(start.Identity, MemberIdentity.FirstConfiguration(_settings), new FactChanges(time));
         _context = new MemberContext(_settings, new MemberFacts(_writers), new MemberClock(time), meters, trace);
@@ -171,7 +170,7 @@ public sealed class PaxosMember : IAsyncDisposable
         IBackupSchedule? backups = null,
         ILogger? trace = null,
         CancellationToken cancellation = default
-    ) => Start(settings, log, throttler: false, meters, tick: null, backups, trace, cancellation);
+    ) => Start(settings, log, tick: null, meters, backups, trace, cancellation);
 
     /// <summary>Returns whether a member has already started in a data directory.</summary>
     public static bool HasMember(string dataDirectory) =>
@@ -180,21 +179,21 @@ public sealed class PaxosMember : IAsyncDisposable
     /// <summary>
     /// Starts a member in five stages: survey, join, commit, replay, and the actors of the Paxos roles. Each stage
     /// needs the result of the one before it. The caller gets the member after the first, because the others can wait
-    /// for peers or for a long journal. Meanwhile the member reports its status, and can be stopped.
+    /// for peers or for a long journal. Meanwhile the member reports its status. A failure in a later stage
+    /// completes <see cref="Failed"/>, and a stop cancels that stage and waits for it.
     /// </summary>
     internal static PaxosMember Start(
         MemberSettings settings,
         ILogger log,
-        bool throttler,
+        SharedTick? tick,
         IMeterFactory? meters = null,
-        SharedTick? tick = null,
         IBackupSchedule? backups = null,
         ILogger? trace = null,
         CancellationToken cancellation = default
     )
     {
         ArgumentNullException.ThrowIfNull(settings);
-        AkkaConfig.Check(settings, throttler);
+        AkkaConfig.Check(settings);
         var directory = DataDirectory.Open(settings.DataDirectory);
         IJournalWriter? writer = null;
         MemberStart start;
@@ -202,7 +201,8 @@ public sealed class PaxosMember : IAsyncDisposable
         try
         {
             // 1. Survey: lock and read the directory, load its snapshot, and make a plan: resume, restore a backup, or
-            // find a cluster. A directory that fits no plan is refused here, before any of its files has changed.
+            // find a cluster. A directory that fits no plan is refused here, before any of its files has changed. A new
+            // directory then stores its ID, so that the peers recognize it if the member crashes while it joins.
             writer = settings.Sql?.CreateWriter(settings.AkkaOverrides);
             var database = writer is null ? null : new DatabaseSurvey(settings, writer, log, cancellation);
             start = MemberStart.Survey(settings, directory, log, database);
@@ -210,7 +210,7 @@ public sealed class PaxosMember : IAsyncDisposable
             // The directory may override the peer URL, so only now can the ActorSystem start and open its port. The
             // constructor also starts the supervisor, the status actor, the ticks, and the wait for Ready.
             var time = tick ?? TimeProvider.System;
-            member = new PaxosMember(start, log, directory, writer, throttler, meters, time, backups, trace);
+            member = new PaxosMember(start, log, directory, writer, meters, time, backups, trace);
         }
         catch
         {
@@ -252,6 +252,7 @@ public sealed class PaxosMember : IAsyncDisposable
             // 4. Replay: rebuild the three roles from the journal, start the disk's workers, and apply the chosen
             // values that follow the snapshot. The newest ones stay in memory, and the learner applies them below.
             var startup = committed.Replay(services.Applier, services.Workers, stopping);
+            stopping.ThrowIfCancellationRequested();
             services.Load(startup);
 
             // 5. Start the actors. Each gets its own role and no other. The monitor acts on their findings, for example
@@ -311,6 +312,16 @@ public sealed class PaxosMember : IAsyncDisposable
         }
     }
 
+    /// <summary>
+    /// Makes the stop resemble a crash, for the test kit. The roles ignore all further messages, and
+    /// <see cref="DisposeAsync"/> neither hands over nor records the end of the journal.
+    /// </summary>
+    public void Abort()
+    {
+        _isAborted = true;
+        _context.Routes.Close();
+    }
+
     /// <summary>Stops the actors, closes the peer connections and releases the data directory.</summary>
     public async ValueTask DisposeAsync()
     {
@@ -330,6 +341,7 @@ public sealed class PaxosMember : IAsyncDisposable
         _journalClosed = CloseAsync(_journalWriter);
         await Task.WhenAny(_journalClosed, Task.Delay(StopTimeout)).ConfigureAwait(false);
         await TerminateAsync().ConfigureAwait(false);
+        _store.Inbox.Close();
         RecordJournalEnd();
         await KeepCorruptJournalAsync().ConfigureAwait(false);
         _tls?.Dispose();
@@ -345,7 +357,7 @@ public sealed class PaxosMember : IAsyncDisposable
     private void ContinueStart(Func<CancellationToken, Task> stages)
     {
         var stopping = _stopping.Token;
-        _ = Task.Run(
+        _starting = Task.Run(
             async () =>
             {
                 try
@@ -374,16 +386,7 @@ public sealed class PaxosMember : IAsyncDisposable
         _context.Routes.Links = links;
         try
         {
-            return AkkaConfig.Start(
-                _settings,
-                _log,
-                _tls,
-                _hasThrottler,
-                _directory,
-                _context.Metrics,
-                links,
-                _journalWriter
-            );
+            return AkkaConfig.Start(_settings, _log, _tls, _directory, _context.Metrics, links, _journalWriter);
         }
         catch (Exception e) when (e is not MemberStartupException && e.GetBaseException() is SocketException socket)
         {
@@ -428,12 +431,13 @@ public sealed class PaxosMember : IAsyncDisposable
     }
 
     /// <summary>
-    /// Waits for the actors and their work on the disk. The last steps of a snapshot can't be cancelled, and must not
-    /// change files after another member has opened the directory.
+    /// Waits for the start, the actors and their work on the disk. The last steps of a commit or a snapshot can't be
+    /// cancelled, and must not change files after another member has opened the directory.
     /// </summary>
     private async Task WaitForActorsAsync()
     {
         await _system.WhenTerminated.ConfigureAwait(false);
+        await _starting.ConfigureAwait(false);
         await _context.Facts.Learner.SnapshotWork.ConfigureAwait(false);
         await _journalClosed.ConfigureAwait(false);
     }
@@ -445,7 +449,7 @@ public sealed class PaxosMember : IAsyncDisposable
     {
         try
         {
-            if (_context.Facts.Acceptor.LastWrite > 0)
+            if (_context.Facts.Acceptor.LastWrite > 0 && !_isAborted)
             {
                 _directory.RecordLastJournalWrite(_context.Facts.Acceptor.LastWrite);
             }
