@@ -14,7 +14,7 @@ using PaxosStore.Sql;
 
 namespace Tour;
 
-/// <summary>A node of an Akka cluster, with an embedded member of the store. This is the part to copy.</summary>
+/// <summary>A node of an Akka cluster, with an embedded member of the store. Copy <see cref="RunAsync"/>.</summary>
 internal static partial class Node
 {
     public static async Task RunAsync(string[] args)
@@ -44,6 +44,7 @@ internal static partial class Node
         await host.StartAsync();
         await host.Services.GetRequiredService<EmbeddedMember>().Ready;
         await ServeAsync(host.Services);
+        await host.StopAsync();
     }
 
     /// <summary>Answers the commands on standard input, until the tour closes it.</summary>
@@ -59,11 +60,13 @@ internal static partial class Node
         using var commands = new StreamReader(Console.OpenStandardInput());
         while (await commands.ReadLineAsync() is { } command)
         {
+            // A request that fails throws a PaxosStoreException, whose Outcome says whether it may have happened.
             object? answer = command.Split(' ') switch
             {
                 ["put", var key, var value] => (await facade.AskAsync(new Put(key, value))).Revision,
                 ["get", var key] => (await facade.AskAsync(new Get(key))).Entry?.Value,
-                _ => cluster.State.Members.Count,
+                ["count"] => cluster.State.Members.Count,
+                _ => throw new FormatException($"Unknown command: {command}"),
             };
             LogAnswer(log, answer);
         }

@@ -75,8 +75,8 @@ void PrintRow(string name)
     database.Open();
     using var query = database.CreateCommand();
     query.CommandText = """
-        SELECT format('%.13s..., sequence number %d, %d bytes that contain "hello"',
-            persistence_id, sequence_number, length(message))
+        SELECT format('%.9s...%s, sequence number %d, %d bytes that contain "hello"',
+            persistence_id, substr(persistence_id, -4), sequence_number, length(message))
         FROM journal WHERE instr(message, CAST('hello' AS BLOB))
         """;
     Console.WriteLine($"   {name}.db: {query.ExecuteScalar() ?? "its vote is on the way; a majority is enough"}");

@@ -189,7 +189,7 @@ public sealed partial class ReadmeTests : IDisposable
     /// hears first from the leader's acceptor or from its proposer.
     /// </summary>
     [GeneratedRegex(
-        @"\w+(?= -> ./learner)|(?<=/learner )\w+|\b[abc]\b|(?<=acceptor-)\w+|slots? [\d-]+( votes \d+)?|\d+"
+        @"\w+(?= -> ./learner)|(?<=/learner )\w+|\b[abc]\b|(?<=\.\.\.)\w+|slots? [\d-]+( votes \d+)?|\d+"
     )]
     private static partial Regex Varying();
 
