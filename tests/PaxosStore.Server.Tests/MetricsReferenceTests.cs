@@ -15,6 +15,7 @@ public sealed partial class MetricsReferenceTests
         var defined = Projects
             .Select(project => Path.Combine(Repository.Root, "src", $"PaxosStore.{project}"))
             .SelectMany(folder => Directory.GetFiles(folder, "*.cs", SearchOption.AllDirectories))
+            .Where(file => !file.Split(Path.DirectorySeparatorChar).Contains("obj"))
             .SelectMany(file => Literal().Matches(File.ReadAllText(file)))
             .Select(literal => literal.Value);
         var page = File.ReadAllText(Path.Combine(Repository.Root, "docs/reference/metrics.md"));

@@ -74,6 +74,7 @@ public sealed class ReferenceConfTests
                 Member = member with
                 {
                     AkkaOverrides = null!,
+                    DialPeer = null!,
                 },
                 etcd,
                 common,
