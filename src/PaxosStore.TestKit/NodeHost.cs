@@ -131,6 +131,10 @@ internal sealed class NodeHost
         }
 
         stopping.Register(() => EndAsync(isByItself: true));
+        if (_system.Settings.HasCluster && !HasEnded)
+        {
+            Cluster.Get(_system).RegisterOnMemberUp(StopClusterBootstrap);
+        }
     }
 
     /// <summary>Stops the host as SIGTERM does.</summary>
@@ -145,6 +149,17 @@ internal sealed class NodeHost
         _member?.Abort();
         await Task.WhenAll(EndAsync(isByItself: false), TerminateAsync());
     }
+
+    /// <summary>
+    /// In production, Cluster Bootstrap ends when it has joined its node. Here the kit has joined the node, so:
+    /// <list type="number">
+    /// <item>Bootstrap would go on to probe, while the scenario crashes the other nodes.</item>
+    /// <item>It would find only its own node, and ask Akka.Cluster to join an empty list of seed nodes.</item>
+    /// <item>A node that is a member already throws at that request, and shuts down.</item>
+    /// </list>
+    /// </summary>
+    private void StopClusterBootstrap() =>
+        _system!.ActorSelection("/system/bootstrapCoordinator").Tell(PoisonPill.Instance);
 
     private string CreateHocon() =>
         $$"""
