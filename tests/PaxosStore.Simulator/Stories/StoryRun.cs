@@ -12,9 +12,6 @@ namespace PaxosStore.Simulator.Stories;
 internal sealed class StoryRun(Plan plan, Defects defects, Trace trace) : IRun
 {
     private const long ElectionTimeout = Plan.ElectionTimeout;
-
-    // The time in which a member learns that it is outdated.
-    private const long DetectionTime = Machine.Second + (2 * Plan.Heartbeat);
     private const long MaxWait = 60 * ElectionTimeout;
 
     private readonly Site _site = new(plan, defects, trace);
@@ -22,6 +19,12 @@ internal sealed class StoryRun(Plan plan, Defects defects, Trace trace) : IRun
     public Counters Counters => _site.Counters;
 
     public long Now => _site.Now;
+
+    /// <summary>
+    /// Gets the time in which a member learns that it is outdated. Its learner compares a stranger's checksum only
+    /// after the acceptor has told it of that peer's confirmation, and the plan delays that fact.
+    /// </summary>
+    private long DetectionTime => Machine.Second + (2 * Plan.Heartbeat) + plan.FactDelay;
 
     private Machine[] Machines => _site.Machines;
 
