@@ -188,9 +188,7 @@ public sealed partial class ReadmeTests : IDisposable
     /// Matches what differs between runs: the members, numbers, IDs, the votes in a promise, and whether a learner
     /// hears first from the leader's acceptor or from its proposer.
     /// </summary>
-    [GeneratedRegex(
-        @"\w+(?= -> ./learner)|(?<=/learner )\w+|\b[abc]\b|(?<=\.\.\.)\w+|slots? [\d-]+( votes \d+)?|\d+"
-    )]
+    [GeneratedRegex(@"\w+(?= -> ./learner)|(?<=/learner )\w+|\b[abc]\b|(?<=\.\.\.)\w+|slots? [\d-]+( votes \d+)?|\d+")]
     private static partial Regex Varying();
 
     /// <summary>A line such as <c>curl -N URL  # until Ctrl+C; prints: TEXT</c>.</summary>
