@@ -118,7 +118,7 @@ DOTNET_GCgen0size=40000000 run "$build/tour/Tour.exe" | tee tour.log
 grep -q "GetReply: hello" tour.log || fail "The tour has not read its value after the crash."
 
 step "Wine's fault with exceptions in calls by reflection"
-run "$build/guest/Guest.exe" --reflection-fault
+run "$build/guest/Guest.exe" --reflection-fault || true # it ends by killing itself
 
 step "writes and snapshots"
 backups=(--backup-dir backups --backup-keep 1)

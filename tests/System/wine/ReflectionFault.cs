@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Reflection;
 
 /// <summary>Shows, with nothing but the runtime, the fault of Wine 8 that stops a member from dialing.</summary>
@@ -24,6 +25,9 @@ internal static class ReflectionFault
         thread.Start();
         thread.Join();
         Console.WriteLine(hasSurvived ? "This Wine does not have the fault." : "Wine has killed the thread.");
+
+        // An orderly end would wait for the dead thread.
+        Process.GetCurrentProcess().Kill();
     }
 
     public static void Fail() => throw new InvalidOperationException();
