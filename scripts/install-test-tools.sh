@@ -14,7 +14,7 @@ tools=(
   mkfs.ext4=e2fsprogs losetup=mount nsenter=util-linux
   gcc=gcc /usr/include/stdio.h=libc6-dev spin=spin chromium=chromium age=age /usr/sbin/nginx=nginx-light
   go=golang-go /usr/share/gocode/src/go.etcd.io/etcd/clientv3=golang-etcd-server-dev
-  ssh=openssh-client /usr/sbin/sshd=openssh-server
+  ssh=openssh-client /usr/sbin/sshd=openssh-server /usr/sbin/haproxy=haproxy
 )
 
 sudo=''

@@ -28,6 +28,7 @@ public static class ConsulApi
             .AddSingleton<ConsulRouter>()
             .AddSingleton<AgentAuthenticator>()
             .AddSingleton<ClientNodes>()
+            .AddSingleton<IClientNodes>(provider => provider.GetRequiredService<ClientNodes>())
             .AddSingleton<AclStore>()
             .AddSingleton<JwtVerifiers>()
             .AddSingleton<QueryExecutor>()

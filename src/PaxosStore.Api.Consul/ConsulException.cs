@@ -9,6 +9,8 @@ internal sealed class ConsulException(int status, string message) : Exception(me
     /// <summary>The message of a denied request. The router adds the user and the key.</summary>
     internal const string Denied = "Permission denied";
 
+    internal const string PlainText = "text/plain; charset=utf-8";
+
     internal int Status => status;
 
     internal static ConsulException BadRequest(string message) => new(StatusCodes.Status400BadRequest, message);
@@ -25,6 +27,32 @@ internal sealed class ConsulException(int status, string message) : Exception(me
     internal static ConsulException ServerError(string message) =>
         new(StatusCodes.Status500InternalServerError, message);
 
+    /// <summary>Sends the error, unless the response has begun.</summary>
+    internal async Task WriteAsync(HttpResponse response)
+    {
+        if (response.HasStarted)
+        {
+            return;
+        }
+
+        response.Clear();
+        response.StatusCode = status;
+        if (Message.Length > 0)
+        {
+            response.ContentType = PlainText;
+            await response.WriteAsync(Message);
+        }
+    }
+
+    /// <summary>Whether an error of the store means that no leader has served the request.</summary>
+    internal static bool IsLeaderless(KvException error) =>
+        error.Code
+            is KvErrorCode.NoLeader
+                or KvErrorCode.NotReady
+                or KvErrorCode.Timeout
+                or KvErrorCode.LeaderChanged
+                or KvErrorCode.OutOfService;
+
     /// <summary>Translates an error of the store.</summary>
     internal static ConsulException From(KvException error) =>
         error.Code switch
@@ -32,11 +60,7 @@ internal sealed class ConsulException(int status, string message) : Exception(me
             KvErrorCode.PermissionDenied or KvErrorCode.UserEmpty or KvErrorCode.AuthOldRevision => Forbidden(Denied),
             KvErrorCode.AuthNotEnabled => new(StatusCodes.Status401Unauthorized, "ACL support disabled"),
             KvErrorCode.AuthFailed => Forbidden("ACL not found"),
-            KvErrorCode.NoLeader
-            or KvErrorCode.NotReady
-            or KvErrorCode.Timeout
-            or KvErrorCode.LeaderChanged
-            or KvErrorCode.OutOfService => ServerError("No cluster leader"),
+            _ when IsLeaderless(error) => ServerError("No cluster leader"),
             KvErrorCode.RequestTooLarge => TooLarge("Request is too large: split it"),
             KvErrorCode.TooCostly => TooLarge("Request reads or writes too many records: split it"),
             KvErrorCode.ReplyTooLarge => TooLarge(error.Message),

@@ -15,13 +15,13 @@ internal sealed class GoPattern : IDisposable
 
     private static readonly TimeSpan MatchTimeout = TimeSpan.FromSeconds(1);
 
-    private readonly RequestAccount _account;
+    private readonly RequestAccount? _account;
     private readonly string _errorPrefix;
     private readonly Regex _regex;
     private long _chargedBytes;
 
     /// <exception cref="ConsulException">The pattern is invalid or too complex.</exception>
-    public GoPattern(string pattern, string errorPrefix, RequestAccount account)
+    public GoPattern(string pattern, string errorPrefix, RequestAccount? account)
     {
         _account = account;
         _errorPrefix = errorPrefix;
@@ -59,7 +59,7 @@ internal sealed class GoPattern : IDisposable
 
     public void Dispose()
     {
-        _account.Memory.Release(_chargedBytes);
+        _account?.Memory.Release(_chargedBytes);
         _chargedBytes = 0;
     }
 
@@ -71,7 +71,7 @@ internal sealed class GoPattern : IDisposable
         {
             var result = match(_regex, text);
             Charge(GC.GetAllocatedBytesForCurrentThread() - allocated);
-            _account.Charge(0, text.Length);
+            _account?.Charge(0, text.Length);
             return result;
         }
         catch (RegexMatchTimeoutException)
@@ -84,7 +84,7 @@ internal sealed class GoPattern : IDisposable
     {
         if (bytes > 0)
         {
-            _account.Memory.ChargeOrThrow(bytes);
+            _account?.Memory.ChargeOrThrow(bytes);
             _chargedBytes += bytes;
         }
     }

@@ -174,7 +174,14 @@ public sealed class ConsulMigrationTests
             "acl/role",
             """{"Name":"r","Policies":[{"Name":"p"}],"ServiceIdentities":[{"ServiceName":"s","Datacenters":["dc1"]}]}"""
         );
-        var token = await PutAsync(consul, "acl/token", """{"Local":true,"Roles":[{"Name":"r"}]}""");
+
+        // Consul keeps capitals in the IDs that a client chooses, and in links.
+        var token = await PutAsync(
+            consul,
+            "acl/token",
+            """{"AccessorID":"AAAAAAAA-DEAD-BEEF-0000-000000000001","Local":true,"Roles":[{"Name":"r"}]}"""
+        );
+        await PutAsync(consul, "acl/token", $$"""{"Policies":[{"ID":"{{$"{policy!["ID"]}".ToUpperInvariant()}}"}]}""");
         await PutAsync(
             consul,
             "acl/auth-method",

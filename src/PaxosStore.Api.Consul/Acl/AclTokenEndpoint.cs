@@ -204,7 +204,7 @@ internal sealed class AclTokenEndpoint(AclStore acl, ConsulStore store, ConsulOp
 
     private AclToken NewToken(TokenInfo body, string secret) =>
         new(
-            Accessor: UuidOrNew(body.AccessorID, "AccessorID").ToLowerInvariant(),
+            Accessor: UuidOrNew(body.AccessorID, "AccessorID"),
             Secret: secret,
             Description: body.Description,
             Policies: [],

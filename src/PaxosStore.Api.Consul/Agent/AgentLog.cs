@@ -16,12 +16,33 @@ internal static partial class AgentLog
     [LoggerMessage(LogLevel.Warning, "could not sync with the servers, retrying: {reason}")]
     internal static partial void SyncFailed(this ILogger logger, string reason);
 
-    [LoggerMessage(LogLevel.Information, "registered the definition files: services={services} checks={checks}")]
-    internal static partial void FilesRegistered(this ILogger logger, int services, int checks);
+    [LoggerMessage(LogLevel.Information, "wrote {subject} to the catalog")]
+    internal static partial void Repaired(this ILogger logger, string subject);
 
-    [LoggerMessage(LogLevel.Error, "could not register the definition files: {reason}")]
-    internal static partial void FilesNotRegistered(this ILogger logger, string reason);
+    [LoggerMessage(LogLevel.Error, "the servers refuse {subject}, retrying: {reason}")]
+    internal static partial void RepairRefused(this ILogger logger, string subject, string reason);
 
-    [LoggerMessage(LogLevel.Warning, "ignored {setting}: the agent reads only services and checks from files")]
+    [LoggerMessage(LogLevel.Information, "removed node {node} from the catalog, stopping")]
+    internal static partial void Left(this ILogger logger, string node);
+
+    [LoggerMessage(LogLevel.Information, "read the definition files: services={services} checks={checks}")]
+    internal static partial void FilesRead(this ILogger logger, int services, int checks);
+
+    [LoggerMessage(LogLevel.Error, "could not apply the definition files: {reason}")]
+    internal static partial void FilesNotRead(this ILogger logger, string reason);
+
+    [LoggerMessage(
+        LogLevel.Warning,
+        "ignored {setting}: the agent reads only services, checks, node_meta and tagged_addresses from files"
+    )]
     internal static partial void SettingIgnored(this ILogger logger, string setting);
+
+    [LoggerMessage(
+        LogLevel.Warning,
+        "without --data-dir, a restarted agent needs the servers to learn its services, and forgets their tokens"
+    )]
+    internal static partial void NoDataDirectory(this ILogger logger);
+
+    [LoggerMessage(LogLevel.Error, "could not write to the data directory, retrying: {reason}")]
+    internal static partial void NotSaved(this ILogger logger, string reason);
 }

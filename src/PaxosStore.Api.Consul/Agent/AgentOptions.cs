@@ -18,6 +18,9 @@ public sealed record AgentOptions(string NodeName, IPAddress Address, IReadOnlyL
     /// <summary>The DNS port of the servers.</summary>
     public int ServerDnsPort { get; init; } = 8600;
 
+    /// <summary>The directory in which the agent keeps its registrations and their tokens, or null for none.</summary>
+    public string? DataDirectory { get; init; }
+
     /// <summary>The directory with service and check definitions, or null for none.</summary>
     public string? ConfigDirectory { get; init; }
 

@@ -19,16 +19,6 @@ internal sealed record BufferedRequest(
         Method == HttpMethod.Get
         || RepeatablePrefixes.Any(prefix => Target.StartsWith(prefix, StringComparison.Ordinal));
 
-    /// <summary>The characters of the target and the headers, and the bytes of the body.</summary>
-    internal long Size => Target.Length + Headers.Sum(header => header.Key.Length + header.Value.Length) + Body.Length;
-
-    /// <summary>The TTL check that the request updates, or null.</summary>
-    internal string? UpdatedCheck =>
-        Target.Split('?')[0].Split('/', 6)
-            is ["", "v1", "agent", "check", "pass" or "warn" or "fail" or "update", var id]
-            ? id
-            : null;
-
     /// <summary>Keeps the escapes and dot segments of the target, because they can be part of a key.</summary>
     internal static Uri CreateUrl(string origin, string target) =>
         new(origin + target, new UriCreationOptions { DangerousDisablePathAndQueryCanonicalization = true });

@@ -9,12 +9,13 @@ using PaxosStore.Api.Consul.Dns;
 namespace PaxosStore.Api.Consul.Agent;
 
 /// <summary>
-/// A stateless agent for an application's host. It forwards Consul's HTTP API and DNS to the servers.
+/// The agent of an application's host. It keeps the host's services and checks, and forwards the rest of Consul's HTTP
+/// API and DNS to the servers.
 /// </summary>
 public static class ConsulAgent
 {
     /// <summary>Builds the agent's application.</summary>
-    /// <exception cref="IOException">A definition file is unreadable or invalid.</exception>
+    /// <exception cref="IOException">A definition file or the data directory is unusable.</exception>
     public static WebApplication Build(WebApplicationBuilder builder, AgentOptions options)
     {
         ArgumentNullException.ThrowIfNull(builder);
@@ -33,24 +34,32 @@ public static class ConsulAgent
 
         // YARP warns of each abandoned blocking query. The agent reports failed servers itself.
         builder.Logging.AddFilter("Yarp", LogLevel.Error);
-        var probeOptions = new ConsulOptions(options.NodeName, options.Address.ToString());
+        var apiOptions = new ConsulOptions(options.NodeName, options.Address.ToString());
         builder
             .Services.AddHttpForwarder()
             .AddSingleton(TimeProvider.System)
             .AddSingleton(options)
-            .AddSingleton(new CheckProbe(new LocalTargetResolver(), probeOptions))
+            .AddSingleton(apiOptions)
+            .AddSingleton(files)
+            .AddSingleton(new CheckProbe(new LocalTargetResolver(), apiOptions))
             .AddSingleton<RefusalLog>()
             .AddSingleton<AgentConnections>()
             .AddSingleton<ServerSelector>()
             .AddSingleton<ServerClient>()
             .AddSingleton<AgentProxy>()
-            .AddSingleton<LocalChecks>()
-            .AddSingleton<IDnsResponder, DnsForwarder>()
-            .AddSingleton(provider => ActivatorUtilities.CreateInstance<FileRegistrar>(provider, files))
-            .AddHostedService(provider => provider.GetRequiredService<ServerSelector>())
-            .AddHostedService(provider => provider.GetRequiredService<FileRegistrar>())
+            .AddSingleton<BodyBudget>()
+            .AddSingleton<AgentDirectory>()
+            .AddSingleton<HostStore>()
+            .AddSingleton<KnownRights>()
             .AddSingleton<SyncLoop>()
-            .AddHostedService(provider => provider.GetRequiredService<SyncLoop>());
+            .AddSingleton<HostWriter>()
+            .AddSingleton<HostEndpoint>()
+            .AddSingleton<LocalRouter>()
+            .AddSingleton<IDnsResponder, DnsForwarder>()
+            .AddHostedService(provider => provider.GetRequiredService<HostStore>())
+            .AddHostedService(provider => provider.GetRequiredService<ServerSelector>())
+            .AddHostedService(provider => provider.GetRequiredService<SyncLoop>())
+            .AddHostedService<LocalChecks>();
         if (options.DnsEndPoint is { } dns)
         {
             builder.Services.AddHostedService(provider =>
@@ -59,9 +68,18 @@ public static class ConsulAgent
         }
 
         var app = builder.Build();
-        app.UseBrowserPolicy(hosts: [options.NodeName]);
-        app.Run(app.Services.GetRequiredService<AgentProxy>().ServeAsync);
-        return app;
+        try
+        {
+            app.UseBrowserPolicy(hosts: [options.NodeName]);
+            app.Run(app.Services.GetRequiredService<LocalRouter>().ServeAsync);
+            return app;
+        }
+        catch (IOException)
+        {
+            // Release the lock of the data directory.
+            ((IDisposable)app).Dispose();
+            throw;
+        }
     }
 
     /// <summary>Reports each renewal of the agent's lease: the reason of its failure, or null.</summary>
@@ -69,6 +87,5 @@ public static class ConsulAgent
         agent.GetRequiredService<SyncLoop>().Attempted += report;
 
     /// <summary>Makes the agent read its definition files again. The agent logs the outcome.</summary>
-    public static void RequestReload(IServiceProvider agent) =>
-        agent.GetRequiredService<FileRegistrar>().RequestReload();
+    public static void Reload(IServiceProvider agent) => agent.GetRequiredService<HostStore>().Reload();
 }

@@ -1,13 +1,14 @@
 using System.Text;
 using System.Text.Json.Nodes;
+using PaxosStore.Api.Consul.AgentSupport;
 using PaxosStore.Api.Consul.Json;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Kv.Consul;
 
 namespace PaxosStore.Api.Consul.Agent;
 
-/// <summary>The request that registers one service or check of a file.</summary>
-internal sealed record FileDefinition(string Source, string Route, byte[] Body, string? Token);
+/// <summary>One service of a file with its checks, or one check outside a service.</summary>
+internal sealed record FileDefinition(EntryRegistration Registration, Registrant By);
 
 /// <summary>The services and checks of a <c>consul.d</c> directory, validated by the servers' rules.</summary>
 internal sealed class DefinitionFiles(bool allowsScripts)
@@ -25,6 +26,10 @@ internal sealed class DefinitionFiles(bool allowsScripts)
 
     /// <summary>The script checks by ID.</summary>
     internal Dictionary<string, ScriptCheck> Scripts { get; } = new(StringComparer.OrdinalIgnoreCase);
+
+    internal Dictionary<string, string> NodeMeta { get; } = [];
+
+    internal Dictionary<string, string> TaggedAddresses { get; } = [];
 
     internal List<string> IgnoredSettings { get; } = [];
 
@@ -56,6 +61,13 @@ internal sealed class DefinitionFiles(bool allowsScripts)
     {
         Take(root, "service").ForEach(service => AddService(path, service));
         Take(root, "check").ForEach(check => AddCheck(path, check));
+        TakeMap(root, "node_meta", NodeMeta);
+        TakeMap(root, "tagged_addresses", TaggedAddresses);
+        if (ServiceRegistration.FindMetaError(NodeMeta) is { } error)
+        {
+            throw new FormatException($"node_meta: {error}");
+        }
+
         IgnoredSettings.AddRange(root.Select(setting => $"{setting.Key} in {path}"));
     }
 
@@ -72,12 +84,13 @@ internal sealed class DefinitionFiles(bool allowsScripts)
             throw new FormatException($"service \"{service.Id}\" is defined twice: give each instance its own id");
         }
 
-        foreach (var (check, script) in registration.ToCheckRecords(service).Zip(scripts))
+        CatalogCheck[] records = [.. registration.ToCheckRecords(service)];
+        foreach (var (check, script) in records.Zip(scripts))
         {
             AddCheckId(check.Id, script);
         }
 
-        Services.Add(new($"service \"{service.Id}\" in {path}", "/v1/agent/service/register", body, GetToken(json)));
+        Services.Add(new(new(service, records, ReplacesChecks: false), new Registrant(GetToken(json), path)));
     }
 
     private void AddCheck(string path, JsonObject json)
@@ -90,9 +103,9 @@ internal sealed class DefinitionFiles(bool allowsScripts)
             throw new FormatException("a check outside a service needs a name");
         }
 
-        var id = registration.ToRecord(AnyNode, "Bad check status").Id;
-        AddCheckId(id, script);
-        Checks.Add(new($"check \"{id}\" in {path}", "/v1/agent/check/register", body, GetToken(json)));
+        var check = registration.ToRecord(AnyNode, "Bad check status");
+        AddCheckId(check.Id, script);
+        Checks.Add(new(new(Service: null, [check], ReplacesChecks: false), new Registrant(GetToken(json), path)));
     }
 
     private void AddCheckId(string id, ScriptCheck? script)
@@ -141,10 +154,20 @@ internal sealed class DefinitionFiles(bool allowsScripts)
         static bool IsCommandLine(string field) => field.ToLowerInvariant() is "args" or "scriptargs" or "script_args";
     }
 
-    private static string? GetToken(JsonObject json)
+    private static string GetToken(JsonObject json)
     {
-        var token = json.FirstOrDefault(field => ConsulNames.AreEqual(field.Key, "token")).Value?.ToString();
-        return ConsulNames.IsIdentifier(token ?? "") ? token : throw new FormatException("token must be a SecretID");
+        var token = json.FirstOrDefault(field => ConsulNames.AreEqual(field.Key, "token")).Value?.ToString() ?? "";
+        return ConsulNames.IsIdentifier(token) ? token : throw new FormatException("token must be a SecretID");
+    }
+
+    /// <summary>Moves the pairs of a block to a map. As in Consul, a later file overrides an earlier one.</summary>
+    private static void TakeMap(JsonObject parent, string name, Dictionary<string, string> map)
+    {
+        foreach (var (key, value) in Take(parent, name).SelectMany(block => block))
+        {
+            map[key] =
+                value is JsonValue ? value.ToString() : throw new FormatException($"{name}.{key} must be a text");
+        }
     }
 
     /// <summary>Removes and returns the blocks that have the name or its plural.</summary>

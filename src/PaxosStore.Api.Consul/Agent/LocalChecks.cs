@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Api.Consul.AgentSupport;
 using PaxosStore.Api.Consul.Checks;
@@ -6,107 +7,117 @@ using PaxosStore.Kv.Consul;
 
 namespace PaxosStore.Api.Consul.Agent;
 
-/// <summary>Runs this host's checks and keeps their latest results. Only <see cref="SyncLoop"/> calls it.</summary>
+/// <summary>Runs the probes and the timers of this host's checks, whether or not a server answers.</summary>
 internal sealed class LocalChecks(
     CheckProbe probe,
-    FileRegistrar files,
+    HostStore host,
+    SyncLoop sync,
     AgentOptions options,
     TimeProvider time,
     ILogger<LocalChecks> logger
-)
+) : BackgroundService
 {
-    // Keeps a sync request below the servers' limit even if JSON escapes every character.
-    private const int MaxReportLength = 64 * 1024;
-    private const int ResultOverhead = 128;
+    private static readonly TimeSpan TickInterval = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan MinInterval = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan OutputInterval = TimeSpan.FromMinutes(5);
 
     private readonly Dictionary<string, RunningCheck> _running = [];
 
-    /// <summary>Starts and stops probes to match the checks in the store.</summary>
-    internal async Task AssignAsync(IEnumerable<AssignedCheck> checks)
+    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
-        var assigned = checks.ToDictionary(check => check.Stored.Id);
+        using var timer = new PeriodicTimer(TickInterval, time);
+        HostState? assigned = null;
+        try
+        {
+            do
+            {
+                Update(state => state.Expire(host.Now));
+                var current = host.Current;
+                if (!ReferenceEquals(current, assigned))
+                {
+                    await AssignAsync(current.Checks.Values.Select(check => check.Record).Where(IsProbed));
+                    assigned = current;
+                }
+            } while (await timer.WaitForNextTickAsync(stoppingToken));
+        }
+        finally
+        {
+            await AssignAsync([]);
+        }
+    }
+
+    private static bool IsProbed(CatalogCheck check) =>
+        check.Kind is not (CheckKind.None or CheckKind.Ttl or CheckKind.Maintenance) && !AgentLease.NeedsCatalog(check);
+
+    /// <summary>Changes the state, and has the catalog follow at once if more than an output has changed.</summary>
+    private void Update(Func<HostState, HostState> change)
+    {
+        var before = host.Current;
+        host.Update(change);
+        if (!host.Current.IsEssentially(before))
+        {
+            _ = sync.RequestAsync();
+        }
+    }
+
+    /// <summary>Starts and stops probes to match the checks.</summary>
+    private async Task AssignAsync(IEnumerable<CatalogCheck> checks)
+    {
+        var assigned = checks.ToDictionary(check => check.Id);
         foreach (var (id, running) in _running.ToList())
         {
-            if (!assigned.TryGetValue(id, out var check) || !running.Continues(check))
+            // A check that lost its output was removed and registered again, so it needs a first result.
+            var continues =
+                assigned.TryGetValue(id, out var check)
+                && check.Definition == running.Check.Definition
+                && (check.Output.Length > 0 || running.Check.Output.Length == 0);
+            if (continues)
             {
-                _running.Remove(id);
-                await running.Stop.CancelAsync();
-                await running.Loop.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-                running.Stop.Dispose();
+                _running[id] = running with { Check = check! };
+                continue;
             }
-            else if (running.Check != check)
-            {
-                running.Check = check;
-                running.StoredAt = time.GetTimestamp();
-            }
+
+            _running.Remove(id);
+            await running.Stop.CancelAsync();
+            await running.Loop.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            running.Stop.Dispose();
         }
 
         foreach (var (id, check) in assigned.Where(entry => !_running.ContainsKey(entry.Key)))
         {
-            var running = new RunningCheck(check, new CancellationTokenSource()) { StoredAt = time.GetTimestamp() };
-            running.Loop = Task.Run(() => RunAsync(running, running.Stop.Token));
-            _running.Add(id, running);
+            var stop = new CancellationTokenSource();
+            _running.Add(id, new RunningCheck(check, stop, Task.Run(() => RunAsync(check, stop.Token))));
         }
     }
 
-    /// <summary>Returns the results that the store lacks. Those that do not fit wait for the next call.</summary>
-    internal IEnumerable<CheckState> GetUnreported()
+    private async Task RunAsync(CatalogCheck check, CancellationToken stopping)
     {
-        var length = 0;
-        foreach (var running in _running.Values.OrderBy(running => running.StoredAt))
-        {
-            var stored = running.Check.Stored;
-            if (running.Latest is not { } latest || length >= MaxReportLength)
-            {
-                continue;
-            }
-
-            var isOutputDue = stored.Output.Length == 0 || time.GetElapsedTime(running.StoredAt) >= OutputInterval;
-            if (latest.Status != stored.Status || (isOutputDue && latest.Output != stored.Output))
-            {
-                length += ResultOverhead + stored.Id.Length + latest.Output.Length;
-                yield return stored with
-                {
-                    Status = latest.Status,
-                    Output = latest.Output,
-                };
-            }
-        }
-    }
-
-    private async Task RunAsync(RunningCheck running, CancellationToken stopping)
-    {
-        var stored = running.Check.Stored;
-        var definition = CheckDefinition.Parse(running.Check.Definition);
+        var definition = CheckDefinition.Parse(check.Definition);
         var evaluator = new ProbeEvaluator(CheckRole.Sole, definition);
-        var check = new CatalogCheck(options.NodeName, stored.Id, "")
-        {
-            Status = stored.Status,
-            Output = stored.Output,
-        };
         while (true)
         {
-            // Take the script and its interval from the agent's files, never from the catalog. Otherwise any client
-            // that may write to the catalog could run programs on this host.
-            var script = definition.LocalScript ? files.FindScript(stored.Id) : null;
+            // Take the script and its interval from the agent's files, never from a registration. Otherwise any client
+            // that may register a check could run programs on this host.
+            var script = definition.LocalScript ? host.Files.Scripts.GetValueOrDefault(check.Id) : null;
             try
             {
-                var observed = definition.LocalScript
-                    ? await (script?.RunAsync(time, stopping) ?? Task.FromResult(ScriptCheck.Undefined))
-                    : await probe.RunAsync(definition, options.Address.ToString(), stopping);
-                if (evaluator.Evaluate(check, observed) is { Result: var result })
+                var observed = definition.Kind switch
                 {
-                    var output = result.Output[..Math.Min(result.Output.Length, AgentProtocol.MaxOutputLength)];
-                    check = check with { Status = result.Status, Output = output };
-                    running.Latest = check;
-                }
+                    CheckKind.Script => script is null ? ScriptCheck.Undefined : await script.RunAsync(time, stopping),
+                    CheckKind.Alias => host.Current.RunAlias(check.Id, definition, options.NodeName),
+                    _ => await probe.RunAsync(definition, options.Address.ToString(), stopping),
+                };
+                Update(state =>
+                    state.FindCheck(check.Id)?.Record is { } current
+                    && current.Definition == check.Definition
+                    && evaluator.Evaluate(current, observed) is { Result: var result }
+                        ? state.WithResult(check.Id, result, host.Now)
+                        : state
+                );
             }
             catch (Exception e) when (!stopping.IsCancellationRequested)
             {
                 // An unexpected error must not end the check.
-                logger.CheckFailed(e, check.Id, check.Node);
+                logger.CheckFailed(e, check.Id, options.NodeName);
             }
 
             // A timer cannot wait longer than 49 days.
@@ -119,27 +130,5 @@ internal sealed class LocalChecks(
         }
     }
 
-    private sealed class RunningCheck(AssignedCheck check, CancellationTokenSource stop)
-    {
-        public AssignedCheck Check { get; set; } = check;
-
-        public CancellationTokenSource Stop => stop;
-
-        public Task Loop { get; set; } = Task.CompletedTask;
-
-        public long StoredAt { get; set; }
-
-        /// <summary>The latest result, which the probe loop writes.</summary>
-        public CatalogCheck? Latest
-        {
-            get => Volatile.Read(ref field);
-            set => Volatile.Write(ref field, value);
-        }
-
-        /// <summary>
-        /// A check that lost its output was removed and registered again, so old results do not count.
-        /// </summary>
-        public bool Continues(AssignedCheck next) =>
-            next.Definition == Check.Definition && (next.Stored.Output.Length > 0 || Check.Stored.Output.Length == 0);
-    }
+    private sealed record RunningCheck(CatalogCheck Check, CancellationTokenSource Stop, Task Loop);
 }

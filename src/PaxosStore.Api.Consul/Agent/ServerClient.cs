@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using System.Net;
 using PaxosStore.Api.Consul.AgentSupport;
 using PaxosStore.Kv.Primitives;
@@ -8,10 +7,10 @@ namespace PaxosStore.Api.Consul.Agent;
 /// <summary>
 /// Sends requests to the selected server in the name of this node, and retries them when that is safe.
 /// </summary>
-internal sealed class ServerClient(AgentOptions options, ServerSelector servers, TimeProvider time) : HttpMessageHandler
+internal sealed class ServerClient(AgentOptions options, ServerSelector servers, BodyBudget bodies, TimeProvider time)
+    : HttpMessageHandler
 {
-    private const int MaxMissedUpdates = 4096;
-    private const int MaxMissedUpdateBytes = 16 * 1024;
+    private static readonly TimeSpan ShortPatience = TimeSpan.FromMilliseconds(200);
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(200);
     private static readonly TimeSpan RetryWindow = TimeSpan.FromSeconds(7);
     private static readonly TimeSpan MinServedTime = TimeSpan.FromSeconds(1);
@@ -19,10 +18,9 @@ internal sealed class ServerClient(AgentOptions options, ServerSelector servers,
     private static readonly string Stopped = ConsulException.From(new KvException(KvErrorCode.Stopped)).Message;
 
     private readonly HttpMessageInvoker _invoker = new(ServerSelector.CreateHandler(options));
-    private readonly BodyBudget _bodies = new();
 
-    // The latest update of each TTL check, until a server has answered it.
-    private readonly ConcurrentDictionary<string, PendingUpdate> _updates = new(StringComparer.OrdinalIgnoreCase);
+    // Whether a program has waited in vain, and no server has answered the agent since.
+    private volatile bool _isSilent;
 
     internal static bool IsFailure(Exception e) =>
         e is HttpRequestException or IOException or OperationCanceledException;
@@ -39,71 +37,52 @@ internal sealed class ServerClient(AgentOptions options, ServerSelector servers,
     /// <inheritdoc cref="ServerSelector.GetAdvice"/>
     internal string GetAdvice() => servers.GetAdvice(servers.Current.Url);
 
-    /// <summary>Sends one of the agent's own requests and returns the response body.</summary>
-    /// <exception cref="HttpRequestException">The request failed. It has a status if the server refused it.</exception>
-    internal async Task<string> PutAsync(string path, byte[] body, string? token, CancellationToken cancellation)
-    {
-        var headers = new Dictionary<string, string> { ["X-Consul-Token"] = token.IfEmpty(options.Token) };
-        using var response = await RetryAsync(new BufferedRequest(HttpMethod.Put, path, headers, body), cancellation);
-        var text = await response.Content.ReadAsStringAsync(cancellation);
-
-        // Retry with the default token. Consul uses that one for a definition without a token, so in a setup that comes
-        // from Consul, the agent's own token may lack the permission.
-        if (
-            response.StatusCode == HttpStatusCode.Forbidden
-            && string.IsNullOrEmpty(token)
-            && options is { Token.Length: > 0, DefaultToken.Length: > 0 }
-        )
-        {
-            return await PutAsync(path, body, options.DefaultToken, cancellation);
-        }
-
-        return response.IsSuccessStatusCode
-            ? text
-            : throw new HttpRequestException($"{text} (status {(int)response.StatusCode})", null, response.StatusCode);
-    }
-
     /// <summary>
-    /// Delivers the TTL updates that failed during an outage. The rest of a TTL could otherwise run out before the
-    /// application's next update.
+    /// Returns how long a program's request may wait for the servers. During an outage that is only a moment, which is
+    /// enough to notice their return.
     /// </summary>
-    internal Task SendMissedUpdatesAsync(CancellationToken cancellation) =>
-        Parallel.ForEachAsync(_updates.Where(entry => entry.Value.IsMissed), cancellation, async (entry, token) =>
+    internal TimeSpan Shorten(TimeSpan patience) => _isSilent ? ShortPatience : patience;
+
+    /// <summary>Sends one of the agent's own requests and returns the response body.</summary>
+    /// <param name="path">The route.</param>
+    /// <param name="body">The body.</param>
+    /// <param name="by">Whose credentials the request has, or null for the agent's own.</param>
+    /// <param name="cancellation">Ends the attempts.</param>
+    /// <exception cref="ConsulException">A server has refused the request.</exception>
+    /// <exception cref="HttpRequestException">No server has answered.</exception>
+    internal Task<string> PutAsync(string path, byte[] body, Registrant? by, CancellationToken cancellation) =>
+        PutAsync(path, body, by, retries: true, cancellation);
+
+    /// <summary>Sends one of the agent's own requests. Returns null if no server answers in time.</summary>
+    /// <exception cref="ConsulException">A server has refused the request.</exception>
+    internal async Task<string?> TryPutAsync(
+        string path,
+        byte[] body,
+        Registrant? by,
+        TimeSpan patience,
+        CancellationToken aborted
+    )
+    {
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(aborted);
+        timeout.CancelAfter(patience);
+        try
         {
-            using var response = await SendOnceAsync(entry.Value.Request, servers.Current, token);
-            _updates.TryRemove(entry);
-        });
+            return await PutAsync(path, body, by, retries: patience > ShortPatience, timeout.Token);
+        }
+        catch (Exception e) when (IsFailure(e) && !aborted.IsCancellationRequested)
+        {
+            _isSilent = true;
+            return null;
+        }
+    }
 
     protected override async Task<HttpResponseMessage> SendAsync(
         HttpRequestMessage request,
         CancellationToken cancellationToken
     )
     {
-        await using var body = _bodies.CreateBuffer();
-        var buffered = await BufferedRequest.FromAsync(request, body, cancellationToken);
-        if (buffered.UpdatedCheck is not { } check)
-        {
-            return await RetryAsync(buffered, cancellationToken);
-        }
-
-        var update = new PendingUpdate(buffered, IsMissed: false);
-        _updates.TryRemove(check, out _);
-        if (_updates.Count < MaxMissedUpdates && buffered.Size <= MaxMissedUpdateBytes)
-        {
-            _updates[check] = update;
-        }
-
-        try
-        {
-            var response = await RetryAsync(buffered, cancellationToken);
-            _updates.TryRemove(KeyValuePair.Create(check, update));
-            return response;
-        }
-        catch (Exception e) when (IsFailure(e))
-        {
-            _updates.TryUpdate(check, update with { IsMissed = true }, update);
-            throw;
-        }
+        await using var body = bodies.CreateBuffer();
+        return await RetryAsync(await BufferedRequest.FromAsync(request, body, cancellationToken), cancellationToken);
     }
 
     protected override void Dispose(bool disposing)
@@ -114,6 +93,43 @@ internal sealed class ServerClient(AgentOptions options, ServerSelector servers,
         }
 
         base.Dispose(disposing);
+    }
+
+    private async Task<string> PutAsync(
+        string path,
+        byte[] body,
+        Registrant? by,
+        bool retries,
+        CancellationToken cancellation
+    )
+    {
+        // A program's request never gets the agent's token. Without one of its own, the server uses the default token.
+        var isAgents = by is null or { File.Length: > 0, Token: "" };
+        var headers = new Dictionary<string, string> { ["X-Consul-Token"] = isAgents ? options.Token : by!.Token };
+        if (by?.Login is { } login)
+        {
+            headers["Authorization"] = login;
+        }
+
+        var request = new BufferedRequest(HttpMethod.Put, path, headers, body);
+        using var response = await (
+            retries ? RetryAsync(request, cancellation) : SendOnceAsync(request, servers.Current, cancellation)
+        );
+        var text = await response.Content.ReadAsStringAsync(cancellation);
+        _isSilent = false;
+
+        // Retry with the default token. Consul uses that one for a definition without a token, so in a setup that comes
+        // from Consul, the agent's own token may lack the permission.
+        if (
+            response.StatusCode == HttpStatusCode.Forbidden
+            && isAgents
+            && options is { Token.Length: > 0, DefaultToken.Length: > 0 }
+        )
+        {
+            return await PutAsync(path, body, Registrant.Anybody, retries, cancellation);
+        }
+
+        return response.IsSuccessStatusCode ? text : throw new ConsulException((int)response.StatusCode, text);
     }
 
     private async Task<HttpResponseMessage> RetryAsync(BufferedRequest request, CancellationToken cancellation)
@@ -196,6 +212,4 @@ internal sealed class ServerClient(AgentOptions options, ServerSelector servers,
             message.Headers.Add(name, value);
         }
     }
-
-    private sealed record PendingUpdate(BufferedRequest Request, bool IsMissed);
 }

@@ -2,94 +2,270 @@ using System.Text.Json;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Api.Consul.AgentSupport;
+using PaxosStore.Api.Consul.Model;
 
 namespace PaxosStore.Api.Consul.Agent;
 
-/// <summary>Renews the host's lease. The same request reports check results and fetches the checks to run.</summary>
+/// <summary>
+/// Renews the host's lease, and makes the catalog equal to the host's state. Each sync compares the two, so one
+/// mechanism covers an outage, a restore, a removed node and a changed file.
+/// </summary>
 internal sealed class SyncLoop(
     ServerClient client,
-    LocalChecks checks,
-    FileRegistrar files,
+    HostStore host,
+    KnownRights rights,
     AgentOptions options,
     TimeProvider time,
     ILogger<SyncLoop> logger
 ) : BackgroundService
 {
+    // One exchange each to see the catalog, to see the repairs, and to report the results of the repaired checks.
+    private const int MaxExchanges = 3;
+
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan AttemptTimeout = TimeSpan.FromSeconds(4);
+    private static readonly TimeSpan RefusalPause = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan OutputInterval = TimeSpan.FromMinutes(5);
 
     private readonly LogThrottle _logThrottle = new(time);
-    private string _version = "";
-    private ulong? _incarnation;
+    private readonly SemaphoreSlim _wake = new(0);
+    private readonly SemaphoreSlim _attempt = new(1);
+    private TaskCompletionSource<string?> _next = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private Dictionary<string, Refusal> _refusals = [];
+    private NodeEntries? _entries;
+    private TimeSpan _outputsDueAt;
     private bool _isInSync;
+    private bool _hasLeft;
 
     /// <summary>Raised after each attempt, with the reason of its failure or null.</summary>
     public event Action<string?>? Attempted;
 
-    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    /// <summary>Gets why the servers have refused definitions of the files at the last sync.</summary>
+    internal IEnumerable<string> RefusedFiles =>
+        Volatile
+            .Read(ref _refusals)
+            .Where(refusal => refusal.Value.Write.By is { File.Length: > 0 })
+            .Select(refusal => $"{refusal.Key}: {refusal.Value.Reason}");
+
+    public override void Dispose()
     {
-        using var timer = new PeriodicTimer(Interval, time);
+        base.Dispose();
+        _wake.Dispose();
+        _attempt.Dispose();
+    }
+
+    /// <summary>Starts a sync soon. The task has the reason of its failure, or null.</summary>
+    internal Task<string?> RequestAsync()
+    {
+        var next = Volatile.Read(ref _next).Task;
+        if (_wake.CurrentCount == 0)
+        {
+            _wake.Release();
+        }
+
+        return next;
+    }
+
+    /// <summary>Removes the node from the catalog, and ends the syncs, which would bring it back.</summary>
+    /// <exception cref="ConsulException">A server has refused the removal.</exception>
+    /// <exception cref="HttpRequestException">No server has answered. The agent goes on.</exception>
+    internal async Task LeaveAsync(CancellationToken aborted)
+    {
+        await _attempt.WaitAsync(aborted);
         try
         {
-            do
+            // The turn is kept for good, because a registration would create the node again.
+            await host.CatalogTurn.WaitAsync(aborted);
+            try
             {
-                await TrySyncAsync(stoppingToken);
-            } while (await timer.WaitForNextTickAsync(stoppingToken));
+                var write = CatalogWrite.Deregister(options.NodeName, serviceId: "", checkId: "", by: null);
+                await client.PutAsync(write.Path, write.Body, write.By, aborted);
+                _hasLeft = true;
+            }
+            finally
+            {
+                if (!_hasLeft)
+                {
+                    host.CatalogTurn.Release();
+                }
+            }
         }
         finally
         {
-            await checks.AssignAsync([]);
+            _attempt.Release();
         }
     }
 
-    private async Task TrySyncAsync(CancellationToken stopping)
+    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    {
+        while (true)
+        {
+            var start = host.Now;
+            await _attempt.WaitAsync(stoppingToken);
+            if (_hasLeft)
+            {
+                return;
+            }
+
+            var waiters = Interlocked.Exchange(ref _next, new(TaskCreationOptions.RunContinuationsAsynchronously));
+            var failure = await TrySyncAsync(stoppingToken);
+            _attempt.Release();
+            rights.Save();
+            waiters.SetResult(failure);
+            Attempted?.Invoke(failure);
+            var rest = Interval - (host.Now - start);
+            await _wake.WaitAsync(rest > TimeSpan.Zero ? rest : TimeSpan.Zero, stoppingToken);
+        }
+    }
+
+    private async Task<string?> TrySyncAsync(CancellationToken stopping)
     {
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(stopping);
         timeout.CancelAfter(AttemptTimeout);
         try
         {
-            await SyncAsync(timeout.Token);
-            await client.SendMissedUpdatesAsync(timeout.Token);
-            Attempted?.Invoke(null);
+            var hasWork = true;
+            for (var exchange = 0; hasWork && exchange < MaxExchanges; exchange++)
+            {
+                hasWork = await SyncAsync(timeout.Token);
+            }
+
+            return null;
         }
-        catch (Exception e) when (ServerClient.IsFailure(e) || e is JsonException)
+        catch (Exception e) when (ServerClient.IsFailure(e) || e is JsonException or ConsulException)
         {
             stopping.ThrowIfCancellationRequested();
             _isInSync = false;
             var reason = ServerClient.Explain(e) + (e is OperationCanceledException ? client.GetAdvice() : "");
-            Attempted?.Invoke(reason);
             if (_logThrottle.ShouldLog(reason))
             {
                 logger.SyncFailed(reason);
             }
+
+            return reason;
         }
     }
 
-    private async Task SyncAsync(CancellationToken cancellation)
+    /// <summary>Returns whether another exchange has something to do.</summary>
+    private async Task<bool> SyncAsync(CancellationToken cancellation)
     {
-        // After a failed sync, send no version, so that the server returns all checks. The store may have been restored
-        // meanwhile, and the same version could then stand for other checks.
-        var request = new SyncRequest(_isInSync ? _version : "", [.. checks.GetUnreported()]);
-        var body = JsonSerializer.SerializeToUtf8Bytes(request, AgentJson.Default.SyncRequest);
-        var json = await client.PutAsync(AgentProtocol.SyncPath, body, token: null, cancellation);
+        var before = host.Current;
+        var body = JsonSerializer.SerializeToUtf8Bytes(CreateRequest(before), AgentJson.Default.SyncRequest);
+        var json = await client.PutAsync(AgentProtocol.SyncPath, body, by: null, cancellation);
         var reply = JsonSerializer.Deserialize(json, AgentJson.Default.SyncReply)!;
-        _version = reply.Version;
-        if (reply.Checks is not null)
+        var entries = _entries = reply.Entries ?? _entries!;
+        rights.Apply(reply);
+        var adopts = !host.IsKnown;
+        if (adopts)
         {
-            await checks.AssignAsync(reply.Checks);
+            host.Adopt(entries);
         }
 
-        var wasRestored = reply.Incarnation != (_incarnation ?? reply.Incarnation);
-        _incarnation = reply.Incarnation;
-        if (!reply.HasManifest || wasRestored)
-        {
-            files.RequestRegistration();
-        }
-
+        host.Update(state => state.Learn(entries, before, host.Now));
         if (!_isInSync)
         {
             _isInSync = true;
             logger.LeaseHeld(options.NodeName);
         }
+
+        var hasRepaired = await RepairAsync(entries, cancellation);
+        return adopts || hasRepaired || (reply.Entries is not null && FindResults(host.Current).Length > 0);
     }
+
+    private SyncRequest CreateRequest(HostState state)
+    {
+        var files = host.Files;
+        var address = options.Address.ToString();
+        string[] tags = ["lan", "wan", .. ServiceAddress.DefaultTags(address)];
+        var addresses = new Dictionary<string, string>(files.TaggedAddresses);
+        Array.ForEach(tags, tag => addresses.TryAdd(tag, address));
+        var meta = new Dictionary<string, string>(files.NodeMeta) { ["consul-network-segment"] = "" };
+
+        // After a failed sync, send no version. The store may have been replaced meanwhile, and the same version could
+        // then stand for other entries.
+        return new SyncRequest(
+            new NodeDescription(state.NodeId, meta, addresses),
+            host.IsKnown ? new FileManifest([.. files.ServiceIds], [.. files.CheckIds]) : null,
+            _isInSync ? _entries!.Version : "",
+            FindResults(state),
+            rights.GetVersions()
+        );
+    }
+
+    private CheckState[] FindResults(HostState state)
+    {
+        if (_entries is null)
+        {
+            return [];
+        }
+
+        // The outputs stay due until all are stored, because one request may not hold them all.
+        var includesOutputs = host.Now >= _outputsDueAt;
+        CheckState[] results =
+        [
+            .. new CatalogDifference(options.NodeName, state, _entries).FindResults(includesOutputs),
+        ];
+        if (includesOutputs && results.Length == 0)
+        {
+            _outputsDueAt = host.Now + OutputInterval;
+        }
+
+        return results;
+    }
+
+    /// <summary>Returns whether it has changed the catalog.</summary>
+    private async Task<bool> RepairAsync(NodeEntries entries, CancellationToken cancellation)
+    {
+        await host.CatalogTurn.WaitAsync(cancellation);
+        try
+        {
+            var writes = new CatalogDifference(options.NodeName, host.Current, entries).Repairs.ToList();
+            var refusals = new Dictionary<string, Refusal>();
+            foreach (var write in writes)
+            {
+                // One refused entry must not hold back the others.
+                var refusal = FindRecentRefusal(write) ?? await TryWriteAsync(write, cancellation);
+                if (refusal is not null)
+                {
+                    refusals[write.Subject] = refusal;
+                }
+            }
+
+            Volatile.Write(ref _refusals, refusals);
+            return writes.Count > refusals.Count;
+        }
+        finally
+        {
+            host.CatalogTurn.Release();
+        }
+    }
+
+    private Refusal? FindRecentRefusal(CatalogWrite write) =>
+        _refusals.GetValueOrDefault(write.Subject) is { } last
+        && host.Now - last.At < RefusalPause
+        && last.Write.By == write.By
+        && last.Write.Body.SequenceEqual(write.Body)
+            ? last
+            : null;
+
+    private async Task<Refusal?> TryWriteAsync(CatalogWrite write, CancellationToken cancellation)
+    {
+        try
+        {
+            await client.PutAsync(write.Path, write.Body, write.By, cancellation);
+            logger.Repaired(write.Subject);
+            return null;
+        }
+        catch (ConsulException e)
+        {
+            if (_logThrottle.ShouldLog(write.Subject))
+            {
+                logger.RepairRefused(write.Subject, e.Message);
+            }
+
+            return new Refusal(write, e.Message, host.Now);
+        }
+    }
+
+    private sealed record Refusal(CatalogWrite Write, string Reason, TimeSpan At);
 }

@@ -19,22 +19,16 @@ internal static class AgentLease
             Ttl = Ttl,
         };
 
-    /// <summary>Only an agent's lease has a TTL and no kind.</summary>
-    internal static bool IsLease(CatalogCheck check) =>
-        check is { Id: CatalogCheck.NodeAlive, Kind: CheckKind.None, Ttl.Ticks: > 0 };
-
     /// <summary>Returns the lease of a node, even an expired one, or null if the node has no agent.</summary>
     internal static CatalogCheck? Find(CatalogView catalog, string node) =>
-        catalog.Check(node, CatalogCheck.NodeAlive)?.Record is { } check && IsLease(check) ? check : null;
+        catalog.Check(node, CatalogCheck.NodeAlive)?.Record is { } check && check.IsAgentLease() ? check : null;
 
-    /// <summary>Whether the node's agent runs a check. Alias checks read the catalog and stay on the servers.</summary>
+    /// <summary>Whether the check's node has an agent, and that agent runs the check.</summary>
     internal static bool IsRunByAgent(CatalogView catalog, CatalogCheck check) =>
-        check.Kind
-            is CheckKind.Http
-                or CheckKind.Tcp
-                or CheckKind.Udp
-                or CheckKind.H2ping
-                or CheckKind.Grpc
-                or CheckKind.Script
-        && Find(catalog, check.Node) is not null;
+        Find(catalog, check.Node) is not null && !NeedsCatalog(check);
+
+    /// <summary>Whether the check is an alias of another node. Only the servers can run such a check.</summary>
+    /// <remarks>It does not parse the definition, because a forged backup may hold one that is invalid.</remarks>
+    internal static bool NeedsCatalog(CatalogCheck check) =>
+        check.Kind == CheckKind.Alias && check.Definition.Contains("\"AliasNode\":", StringComparison.Ordinal);
 }

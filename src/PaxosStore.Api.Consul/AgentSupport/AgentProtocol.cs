@@ -1,5 +1,9 @@
+using System.Runtime.InteropServices;
+using System.Text.Json;
 using System.Text.Json.Serialization;
 using ARSoft.Tools.Net.Dns;
+using PaxosStore.Api.Consul.Json;
+using PaxosStore.Api.Consul.Model;
 using PaxosStore.Kv.Consul;
 
 namespace PaxosStore.Api.Consul.AgentSupport;
@@ -12,13 +16,16 @@ internal static class AgentProtocol
     internal const string TokenHeader = "X-PaxosStore-Agent-Token";
     internal const string DefaultTokenHeader = "X-PaxosStore-Default-Token";
     internal const string SyncPath = "/v1/internal/agent/sync";
-    internal const string ManifestPath = "/v1/internal/agent/manifest";
-    internal const string ReloadPath = "/v1/agent/reload";
+    internal const string RegisterPath = "/v1/internal/agent/register";
+    internal const string RightsPath = "/v1/internal/agent/rights";
     internal const int MaxOutputLength = 8192;
+
+    /// <summary>The number of tokens whose rights an agent keeps.</summary>
+    internal const int MaxKnownTokens = 1024;
 
     /// <summary>
     /// The option of a DNS query that holds the digest of the agent's default token, from the range for local use. DNS
-    /// is not encrypted, so it must not carry the secret. No other API accepts a digest.
+    /// is not encrypted, so it must not carry the secret. No other API accepts a digest as credentials.
     /// </summary>
     internal const EDnsOptionType DnsTokenOption = (EDnsOptionType)65_386;
 }
@@ -26,32 +33,83 @@ internal static class AgentProtocol
 /// <summary>The node of the agent that forwarded a request.</summary>
 internal sealed record AgentIdentity(string Node, string Address);
 
-/// <summary>Renews an agent's lease and reports the results that the store lacks.</summary>
-/// <param name="Version">The version of the checks that the agent runs.</param>
+/// <summary>Renews an agent's lease, and reports the results that the store lacks.</summary>
+/// <param name="Node">The agent's node.</param>
+/// <param name="Files">What the agent's files define, or null to keep the stored manifest.</param>
+/// <param name="Version">The version of the <see cref="NodeEntries"/> that the agent has seen.</param>
 /// <param name="Results">The new results.</param>
-internal sealed record SyncRequest(string Version, CheckState[] Results);
+/// <param name="Tokens">
+/// The <see cref="TokenRights.Version"/> that the agent has for each token, by digest. The empty digest stands for the
+/// callers without credentials.
+/// </param>
+internal sealed record SyncRequest(
+    NodeDescription Node,
+    FileManifest? Files,
+    string Version,
+    CheckState[] Results,
+    Dictionary<string, string> Tokens
+);
 
-/// <summary>Tells an agent which checks to run.</summary>
-/// <param name="Version">Changes whenever one of the checks changes.</param>
-/// <param name="Checks">The checks, or null if the agent has this version.</param>
-/// <param name="HasManifest">False if the agent has not registered its files since the node was created.</param>
-/// <param name="Incarnation">Changes with a restore, which brings back an older registration.</param>
-internal sealed record SyncReply(string Version, AssignedCheck[]? Checks, bool HasManifest, ulong Incarnation);
+/// <summary>Tells an agent what has changed in the store.</summary>
+/// <param name="Entries">What the catalog has on the node, or null if the agent has seen this version.</param>
+/// <param name="IsOpen">Whether the API checks no tokens.</param>
+/// <param name="Rights">The rights that have changed, by digest. Null stands for a token that is gone.</param>
+internal sealed record SyncReply(NodeEntries? Entries, bool IsOpen, Dictionary<string, TokenRights?> Rights);
+
+/// <summary>The fields of an agent's node. The ID counts only if the catalog has none for the node.</summary>
+internal sealed record NodeDescription(
+    string Id,
+    Dictionary<string, string> Meta,
+    Dictionary<string, string> TaggedAddresses
+);
+
+/// <summary>What the catalog has on an agent's node, except for the lease.</summary>
+internal sealed record NodeEntries(
+    string Version,
+    string NodeId,
+    FileManifest Files,
+    CatalogService[] Services,
+    StoredCheck[] Checks
+);
+
+/// <summary>A check in the catalog, with the revision of its last change.</summary>
+internal sealed record StoredCheck(CatalogCheck Record, long Revision);
 
 /// <summary>A check's result. The store discards it if the check has changed since the revision.</summary>
 internal sealed record CheckState(string Id, long Revision, CheckStatus Status, string Output);
 
-/// <summary>A check that an agent runs, with its stored result.</summary>
-internal sealed record AssignedCheck(string Definition, CheckState Stored);
+/// <summary>Writes a service, checks or both to the catalog in one command, with the rights of the request.</summary>
+internal sealed record EntryRegistration(CatalogService? Service, CatalogCheck[] Checks, bool ReplacesChecks);
 
 /// <summary>
-/// The IDs that an agent's files define. The store keeps them, so that a stateless agent can remove a definition that
-/// was deleted while it was down.
+/// The IDs that an agent's files define. The store keeps them, so that an agent without a data directory can remove a
+/// definition that was deleted while it was down.
 /// </summary>
 internal sealed record FileManifest(string[] Services, string[] Checks);
 
-[JsonSourceGenerationOptions(RespectNullableAnnotations = true, RespectRequiredConstructorParameters = true)]
+/// <summary>Converts a service without its node. It reads by the rules of <c>/v1/catalog/register</c>.</summary>
+internal sealed class ServiceConverter : JsonConverter<CatalogService>
+{
+    internal static byte[] Format(CatalogService service) =>
+        ConsulJson.Serialize(NodeService.From(new(service, CreateRevision: 0, ModRevision: 0)));
+
+    public override CatalogService Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options)
+    {
+        using var document = JsonDocument.ParseValue(ref reader);
+        var json = JsonMarshal.GetRawUtf8Value(document.RootElement);
+        return RequestDecoder.Decode(json, ConsulJson.Contract<NodeService>(), "Invalid service: ").ToRecord(node: "");
+    }
+
+    public override void Write(Utf8JsonWriter writer, CatalogService value, JsonSerializerOptions options) =>
+        writer.WriteRawValue(Format(value), skipInputValidation: true);
+}
+
+[JsonSourceGenerationOptions(
+    RespectNullableAnnotations = true,
+    RespectRequiredConstructorParameters = true,
+    Converters = [typeof(ServiceConverter)]
+)]
 [JsonSerializable(typeof(SyncRequest))]
 [JsonSerializable(typeof(SyncReply))]
-[JsonSerializable(typeof(FileManifest))]
+[JsonSerializable(typeof(EntryRegistration))]
 internal sealed partial class AgentJson : JsonSerializerContext;

@@ -7,7 +7,7 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Consul.Calls;
 
-internal sealed partial class ConsulCall
+internal partial class ConsulCall
 {
     /// <summary>Gets the size of the reply's body, once it has been sent.</summary>
     internal long ReplyLength { get; private set; }
@@ -15,7 +15,7 @@ internal sealed partial class ConsulCall
     internal void SetHeader(string name, string value) => Http.Response.Headers[name] = value;
 
     /// <summary>Sends a model. A list is streamed item by item.</summary>
-    internal Task WriteJsonAsync<T>(T value, int status = StatusCodes.Status200OK) =>
+    internal virtual Task WriteJsonAsync<T>(T value, int status = StatusCodes.Status200OK) =>
         StreamJsonAsync(reply => reply.WriteAsync(value), values: [], status);
 
     /// <summary>Sends JSON of any size.</summary>
@@ -44,7 +44,11 @@ internal sealed partial class ConsulCall
     internal Task WriteTextAsync(string text, string contentType, int status) =>
         WriteAsync(Encoding.UTF8.GetBytes(text), contentType, status);
 
-    internal async Task WriteAsync(StoredValue content, string? contentType, int status = StatusCodes.Status200OK)
+    internal virtual async Task WriteAsync(
+        StoredValue content,
+        string? contentType,
+        int status = StatusCodes.Status200OK
+    )
     {
         using var body = OpenReply(contentType, status);
         body.WriteValue(content);

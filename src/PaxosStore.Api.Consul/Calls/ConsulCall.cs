@@ -13,7 +13,8 @@ using PaxosStore.Kv.Auth;
 namespace PaxosStore.Api.Consul.Calls;
 
 /// <summary>One HTTP request and its response, read and written by Consul's rules.</summary>
-internal sealed partial class ConsulCall
+/// <remarks>An agent has no <see cref="Account"/>, and overrides the members that its endpoints need.</remarks>
+internal partial class ConsulCall
 {
     private const string DecodeError = "Request decode failed: ";
 
@@ -26,7 +27,6 @@ internal sealed partial class ConsulCall
     {
         Http = http;
         _options = options;
-        Account = RequestAccount.Of(http);
         var target = http.Features.Get<IHttpRequestFeature>()!.RawTarget.Split('?', 2);
         Path = RequestTarget.Unescape(target[0]);
         RawQuery = target.Length > 1 ? target[1] : "";
@@ -36,7 +36,7 @@ internal sealed partial class ConsulCall
     internal HttpContext Http { get; }
 
     /// <summary>The memory and the time of the request.</summary>
-    internal RequestAccount Account { get; }
+    internal RequestAccount Account => field ??= RequestAccount.Of(Http);
 
     /// <summary>Whether the request has waited for a change, so that its duration says nothing.</summary>
     internal bool HasBlocked { get; set; }
@@ -78,13 +78,14 @@ internal sealed partial class ConsulCall
     /// <summary>Closes the connection, which also ends a write to a client that does not read.</summary>
     internal void Abort() => Http.Abort();
 
+    /// <summary>The default token of the client's agent, else that of this member, else an empty string.</summary>
+    internal string DefaultToken => Headers[AgentProtocol.DefaultTokenHeader].ToString().IfEmpty(_options.DefaultToken);
+
     /// <summary>The client's token, else the default token of its agent or this member, else an empty string.</summary>
     internal string Token =>
         OwnToken switch
         {
-            "" when BasicLogin() is null && CertifiedUser() is null => Headers[AgentProtocol.DefaultTokenHeader]
-                .ToString()
-                .IfEmpty(_options.DefaultToken),
+            "" when BasicLogin() is null && CertifiedUser() is null => DefaultToken,
             var token => token,
         };
 
@@ -110,8 +111,29 @@ internal sealed partial class ConsulCall
 
     internal bool IsFromProbe => Http.Request.Headers.ContainsKey(BrowserPolicy.ProbeHeader);
 
-    private string OwnToken =>
+    /// <summary>The token that the client has sent, or an empty string.</summary>
+    internal string OwnToken =>
         Parameter("token").IfEmpty(Headers["X-Consul-Token"].ToString()).IfEmpty(Authorization("Bearer "));
+
+    protected int MaxRequestBytes => _options.MaxRequestBytes;
+
+    /// <summary>Rejects a request for another namespace, partition or peer.</summary>
+    internal void RequireDefaultScope()
+    {
+        RequireDefault("ns", Headers["X-Consul-Namespace"], "Namespaces are a Consul Enterprise feature");
+        RequireDefault("partition", Headers["X-Consul-Partition"], "Partitions are a Consul Enterprise feature");
+        RequireDefault("sameness-group", header: null, "Sameness groups are a Consul Enterprise feature");
+        RequireDefault("sg", header: null, "Sameness groups are a Consul Enterprise feature");
+        RequireDefault("peer", header: null, "Cluster peering is not supported by PaxosStore");
+
+        void RequireDefault(string parameter, string? header, string reason)
+        {
+            if (Parameter(parameter).IfEmpty(header ?? "") is not ("" or "default"))
+            {
+                throw ConsulException.BadRequest($"Bad request: Invalid query parameter: \"{parameter}\" - {reason}");
+            }
+        }
+    }
 
     internal string RequireArgument(string missingMessage) =>
         Argument is { Length: > 0 } argument ? argument : throw ConsulException.BadRequest(missingMessage);
@@ -146,9 +168,10 @@ internal sealed partial class ConsulCall
     internal TimeSpan? Duration(string name) => GoSyntax.ParseDuration(Parameter(name).IfEmpty("0"));
 
     /// <summary>Compiles <c>?filter=</c> for items of the given type.</summary>
-    internal Func<T, bool> Filter<T>() => FilterParser.Parse(Parameter("filter"), ConsulJson.Contract<T>(), Account);
+    internal virtual Func<T, bool> Filter<T>() =>
+        FilterParser.Parse(Parameter("filter"), ConsulJson.Contract<T>(), Account);
 
-    internal ValueTask<byte[]> ReadBodyAsync() => ReadBodyAsync(_options.MaxRequestBytes);
+    internal ValueTask<byte[]> ReadBodyAsync() => ReadBodyAsync(MaxRequestBytes);
 
     internal async ValueTask<byte[]> ReadBodyAsync(int maxBytes)
     {
@@ -169,18 +192,23 @@ internal sealed partial class ConsulCall
 
     private async ValueTask<byte[]> ReceiveBodyAsync(int maxBytes)
     {
-        CheckSize(Http.Request.ContentLength ?? 0);
         using var body = new MemoryStream();
+        await CopyBodyAsync(body, maxBytes, length => Account.Memory.ChargeInput(3 * length));
+        return body.ToArray();
+    }
+
+    /// <summary>Copies the body, and reports each new length before the copy grows to it.</summary>
+    protected async ValueTask CopyBodyAsync(MemoryStream body, int maxBytes, Action<long>? onGrowth)
+    {
+        CheckSize(Http.Request.ContentLength ?? 0);
         using var buffer = MemoryPool<byte>.Shared.Rent(16 * 1024);
         int read;
         while ((read = await Http.Request.Body.ReadAsync(buffer.Memory, Aborted)) > 0)
         {
             CheckSize(body.Length + read);
-            Account.Memory.ChargeInput(3 * (body.Length + read));
-            body.Write(buffer.Memory.Span[..read]);
+            onGrowth?.Invoke(body.Length + read);
+            await body.WriteAsync(buffer.Memory[..read], Aborted);
         }
-
-        return body.ToArray();
 
         void CheckSize(long size)
         {
@@ -191,6 +219,14 @@ internal sealed partial class ConsulCall
         }
     }
 
+    /// <summary>Reads the body, and pays for decoding it as JSON.</summary>
+    internal virtual async ValueTask<byte[]> ReadJsonBodyAsync()
+    {
+        var body = await ReadBodyAsync();
+        await Account.BeginDecodingAsync(2 * DecodingCost.OfJson(new ReadOnlySequence<byte>(body)));
+        return body;
+    }
+
     internal async ValueTask<T> ReadJsonAsync<T>(string errorPrefix = DecodeError)
         where T : class =>
         await ReadOptionalJsonAsync<T>(errorPrefix) ?? throw ConsulException.BadRequest(errorPrefix + "EOF");
@@ -199,8 +235,7 @@ internal sealed partial class ConsulCall
     internal async ValueTask<T?> ReadOptionalJsonAsync<T>(string errorPrefix = DecodeError)
         where T : class
     {
-        var body = await ReadBodyAsync();
-        await Account.BeginDecodingAsync(2 * DecodingCost.OfJson(new ReadOnlySequence<byte>(body)));
+        var body = await ReadJsonBodyAsync();
         var json = body.AsSpan().Trim(" \t\r\n"u8);
         var isEmpty = json.IsEmpty || json.SequenceEqual("null"u8);
         return isEmpty ? null : RequestDecoder.Decode(json, ConsulJson.Contract<T>(), errorPrefix);

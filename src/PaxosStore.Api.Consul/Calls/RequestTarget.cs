@@ -37,6 +37,8 @@ internal static class RequestTarget
             .Select(parameter => parameter.Split('=', 2))
             .ToLookup(parts => Decode(parts[0]), parts => parts.Length > 1 ? Decode(parts[1]) : "");
 
+    internal static bool IsPrintable(string path) => !path.Any(c => char.IsAscii(c) && char.IsControl(c));
+
     /// <summary>Removes empty and dot segments.</summary>
     internal static string CleanPath(string path)
     {

@@ -10,19 +10,26 @@ internal static class AliasProbe
     {
         var node = definition.AliasNode.IfEmpty(alias.Node);
         var service = definition.AliasService;
-        if (service.Length > 0 && catalog.Service(node, service) is null)
+        var checks = catalog
+            .ChecksOf(node, "")
+            .Concat(catalog.ChecksOf(node, service))
+            .Select(check => check.Record)
+            .Where(check => check.Id != alias.Id || !ConsulNames.AreEqual(node, alias.Node));
+        return Evaluate(node, service, catalog.Service(node, service) is not null, checks);
+    }
+
+    /// <param name="node">The name of the aliased node.</param>
+    /// <param name="service">The ID of the aliased service, or an empty string.</param>
+    /// <param name="hasService">Whether that service exists.</param>
+    /// <param name="checks">The checks of both, without the alias itself.</param>
+    internal static ProbeResult Evaluate(string node, string service, bool hasService, IEnumerable<CatalogCheck> checks)
+    {
+        if (service.Length > 0 && !hasService)
         {
             return new ProbeResult(CheckStatus.Critical, $"Service {service} could not be found on node {node}");
         }
 
-        var worst = catalog
-            .ChecksOf(node, "")
-            .Concat(catalog.ChecksOf(node, service))
-            .Select(check => check.Record)
-            .Where(check => check.Id != alias.Id || !ConsulNames.AreEqual(node, alias.Node))
-            .Select(check => check.Status)
-            .DefaultIfEmpty(CheckStatus.Passing)
-            .Max();
+        var worst = checks.Select(check => check.Status).DefaultIfEmpty(CheckStatus.Passing).Max();
         return new ProbeResult(worst, worst == CheckStatus.Passing ? "All checks passing." : "Aliased check failing.");
     }
 }

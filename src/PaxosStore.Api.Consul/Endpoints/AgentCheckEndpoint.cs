@@ -9,7 +9,7 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Api.Consul.Endpoints;
 
 /// <summary><c>/v1/agent/check/</c>: the health checks of the client's own node.</summary>
-internal sealed class AgentCheckEndpoint(ClientNodes nodes) : IConsulEndpoint
+internal sealed class AgentCheckEndpoint(IClientNodes nodes) : IConsulEndpoint
 {
     public IEnumerable<ConsulRoute> Routes =>
         [
@@ -27,8 +27,8 @@ internal sealed class AgentCheckEndpoint(ClientNodes nodes) : IConsulEndpoint
 
     private async Task ListAsync(ConsulCall call)
     {
+        var node = await nodes.ReadAsync(call);
         var filter = call.Filter<HealthCheck>();
-        var node = await nodes.OpenAsync(call);
         await call.WriteJsonAsync(node.Checks.Where(filter).ToDictionary(check => check.CheckID));
     }
 

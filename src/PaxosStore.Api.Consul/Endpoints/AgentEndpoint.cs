@@ -20,7 +20,12 @@ internal sealed class AgentEndpoint(ConsulStore store, ClientNodes nodes, Consul
             new("GET", "/v1/agent/members", ListMembersAsync),
             new("GET", "/v1/agent/metrics", GetMetricsAsync),
             new("PUT", "/v1/agent/force-leave/", ForceLeaveAsync) { AllowsGet = true },
-            // In Consul, this stops the client's local agent. Here it would stop a server that all clients share.
+            new("PUT", "/v1/agent/reload", _ =>
+                throw ConsulException.ServerError(
+                    "A PaxosStore server reads no service files: use consul services register, or run an agent"
+                )
+            ),
+            // An agent serves this itself. Here it would stop a server that all clients share.
             new("PUT", "/v1/agent/leave", _ =>
                 throw ConsulException.Forbidden("Endpoint is blocked by agent configuration")
             ),

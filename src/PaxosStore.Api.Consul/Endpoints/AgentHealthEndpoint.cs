@@ -9,7 +9,7 @@ using PaxosStore.Kv.Consul;
 namespace PaxosStore.Api.Consul.Endpoints;
 
 /// <summary><c>/v1/agent/health/service/</c>: the health of the client's services, as a status code.</summary>
-internal sealed class AgentHealthEndpoint(ClientNodes nodes) : IConsulEndpoint
+internal sealed class AgentHealthEndpoint(IClientNodes nodes) : IConsulEndpoint
 {
     public IEnumerable<ConsulRoute> Routes =>
         [
@@ -24,7 +24,7 @@ internal sealed class AgentHealthEndpoint(ClientNodes nodes) : IConsulEndpoint
             throw ConsulException.ServerError("Bad request: Missing serviceID");
         }
 
-        var node = await nodes.OpenAsync(call);
+        var node = await nodes.ReadAsync(call);
         if (node.FindService(call.Argument) is { } service)
         {
             var health = Describe(node, service);
@@ -53,12 +53,14 @@ internal sealed class AgentHealthEndpoint(ClientNodes nodes) : IConsulEndpoint
             throw ConsulException.ServerError("Bad request: Missing service Name");
         }
 
-        var node = await nodes.OpenAsync(call);
-        var instances = node.ServicesNamed(name).Select(service => Describe(node, service)).ToArray();
+        var node = await nodes.ReadAsync(call);
+        var instances = node.ServicesWhere(service => service.Name == name)
+            .Select(service => Describe(node, service))
+            .ToArray();
         await WriteAsync(call, instances.Max(instance => (AggregatedStatus?)instance.AggregatedStatus), instances);
     }
 
-    private static AgentServiceHealth Describe(ClientNode node, CatalogService service)
+    private static AgentServiceHealth Describe(IClientNode node, CatalogService service)
     {
         var checks = node
             .Checks.Where(check => check.ServiceID.Length == 0 || ConsulNames.AreEqual(check.ServiceID, service.Id))
@@ -67,7 +69,7 @@ internal sealed class AgentHealthEndpoint(ClientNodes nodes) : IConsulEndpoint
         // The checks of the node count even if the client may not read them.
         var status = checks.Any(check => check.Type == EnumNames.Format(CheckKind.Maintenance))
             ? AggregatedStatus.Maintenance
-            : (AggregatedStatus)node.Catalog.Records.StatusOf(service);
+            : (AggregatedStatus)node.StatusOf(service);
         return new AgentServiceHealth(
             status,
             new AgentService(service),

@@ -7,7 +7,7 @@ using PaxosStore.Kv.Consul;
 namespace PaxosStore.Api.Consul.Endpoints;
 
 /// <summary><c>/v1/agent/service/</c>: the services of the client's own node.</summary>
-internal sealed class AgentServiceEndpoint(ConsulStore store, ClientNodes nodes) : IConsulEndpoint
+internal sealed class AgentServiceEndpoint(IClientNodes nodes) : IConsulEndpoint
 {
     public IEnumerable<ConsulRoute> Routes =>
         [
@@ -19,24 +19,24 @@ internal sealed class AgentServiceEndpoint(ConsulStore store, ClientNodes nodes)
 
     private async Task ListAsync(ConsulCall call)
     {
+        var node = await nodes.ReadAsync(call);
         var filter = call.Filter<AgentService>();
-        var node = await nodes.OpenAsync(call);
-        var services = node.Services.Select(service => new AgentService(service)).Where(filter);
+        var services = node.ServicesWhere(_ => true).Select(service => new AgentService(service)).Where(filter);
         await call.WriteJsonAsync(services.ToDictionary(service => service.ID));
     }
 
     /// <summary>Returns one service. If <c>?hash=</c> is its current hash, the request waits for a change.</summary>
     private async Task GetAsync(ConsulCall call)
     {
-        var node = await nodes.OpenAsync(call);
-        var service = Describe(node, call.Argument);
-        if (call.Parameter("hash") == service.ContentHash)
+        var node = await nodes.ReadAsync(call);
+        var record = Find(node, call.Argument);
+        var service = Describe(record);
+        if (
+            call.Parameter("hash") == service.ContentHash
+            && await node.WaitForChangeAsync(record, ConsulStore.GetWaitTime(call))
+        )
         {
-            var instances = CatalogTopic.Instances(service.Service).Range;
-            if (await store.WaitForChangeAsync(call, [instances], node.Catalog.Revision, ConsulStore.GetWaitTime(call)))
-            {
-                service = Describe(await nodes.OpenAsync(call), call.Argument);
-            }
+            service = Describe(Find(await nodes.ReadAsync(call), call.Argument));
         }
 
         call.SetHeader("X-Consul-Contenthash", service.ContentHash);
@@ -64,9 +64,11 @@ internal sealed class AgentServiceEndpoint(ConsulStore store, ClientNodes nodes)
         await call.WriteEmptyAsync();
     }
 
-    private static AgentService Describe(ClientNode node, string id)
+    private static CatalogService Find(IClientNode node, string id) =>
+        node.FindService(id) ?? throw ConsulException.NotFound($"unknown service ID: {id}");
+
+    private static AgentService Describe(CatalogService record)
     {
-        var record = node.FindService(id) ?? throw ConsulException.NotFound($"unknown service ID: {id}");
         var hash = SHA256.HashData(ConsulJson.Serialize(new AgentService(record)));
         return new AgentService(record) { ContentHash = Convert.ToHexStringLower(hash.AsSpan(0, sizeof(long))) };
     }

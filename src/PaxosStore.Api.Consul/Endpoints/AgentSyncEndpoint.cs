@@ -1,7 +1,9 @@
+using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using PaxosStore.Api.Consul.AgentSupport;
 using PaxosStore.Api.Consul.Calls;
+using PaxosStore.Api.Consul.Json;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Api.Consul.State;
 using PaxosStore.Kv;
@@ -12,88 +14,137 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Consul.Endpoints;
 
-/// <summary>The routes that only agents call.</summary>
-internal sealed class AgentSyncEndpoint(ConsulStore store, IKvStore unguarded) : IConsulEndpoint
+/// <summary>
+/// The routes that only agents call. Each checks the request's own token, because an agent forwards these routes like
+/// any other.
+/// </summary>
+internal sealed class AgentSyncEndpoint(
+    ConsulStore store,
+    IKvStore unguarded,
+    ClientNodes nodes,
+    ConsulOptions options,
+    TimeProvider time
+) : IConsulEndpoint
 {
     public IEnumerable<ConsulRoute> Routes =>
         [
             new("PUT", AgentProtocol.SyncPath, SyncAsync),
-            new("PUT", AgentProtocol.ManifestPath, ReplaceManifestAsync),
-            new("PUT", AgentProtocol.ReloadPath, AuthorizeReloadAsync),
+            new("PUT", AgentProtocol.RegisterPath, RegisterAsync),
+            new("PUT", AgentProtocol.RightsPath, DescribeCallerAsync),
         ];
 
     private async Task SyncAsync(ConsulCall call)
     {
-        var (agent, catalog) = await AuthorizeAsync(call, AclResource.Node);
-        var request = await ReadAsync(call, AgentJson.Default.SyncRequest);
-        if (!request.Results.All(IsValid))
-        {
-            throw ConsulException.BadRequest("Invalid check result");
-        }
-
-        await store.ExecuteAsync(call, CreateRenewal(agent, catalog));
-        var results = request.Results.DistinctBy(result => result.Id, StringComparer.OrdinalIgnoreCase);
-        await Task.WhenAll(results.Select(result => WriteResultAsync(agent, catalog, result, call.Aborted)));
-
-        var reply = CreateReply(agent, store.View, request.Version);
-        var body = JsonSerializer.SerializeToUtf8Bytes(reply, AgentJson.Default.SyncReply);
-        await call.WriteAsync(body, "application/json");
-
-        static bool IsValid(CheckState? result) =>
-            result is { Output.Length: <= AgentProtocol.MaxOutputLength } && Enum.IsDefined(result.Status);
-    }
-
-    /// <summary>Removes what the agent's files no longer define, then stores the new manifest.</summary>
-    private async Task ReplaceManifestAsync(ConsulCall call)
-    {
-        var (agent, catalog) = await AuthorizeAsync(call, AclResource.Node);
-        var manifest = await ReadAsync(call, AgentJson.Default.FileManifest);
-        if (manifest.Services.Concat(manifest.Checks).Any(string.IsNullOrEmpty))
-        {
-            throw ConsulException.BadRequest("The manifest has an empty ID");
-        }
-
-        var stored = AgentLease.Find(catalog, agent.Node)?.Definition ?? "";
-        if (stored.Length > 0)
-        {
-            var previous = JsonSerializer.Deserialize(stored, AgentJson.Default.FileManifest)!;
-            foreach (var id in previous.Services.Except(manifest.Services, StringComparer.OrdinalIgnoreCase))
-            {
-                await store.ExecuteAsync(call, new CatalogDeregisterCommand(agent.Node, ServiceId: id, CheckId: ""));
-            }
-
-            foreach (var id in previous.Checks.Except(manifest.Checks, StringComparer.OrdinalIgnoreCase))
-            {
-                await store.ExecuteAsync(call, new CatalogDeregisterCommand(agent.Node, ServiceId: "", CheckId: id));
-            }
-        }
-
-        var json = JsonSerializer.Serialize(manifest, AgentJson.Default.FileManifest);
-        await store.ExecuteAsync(call, CreateRegistration(agent, catalog, json));
-        await call.WriteEmptyAsync();
-    }
-
-    /// <summary>The agent reloads its files when the server allows the client to ask for that.</summary>
-    private async Task AuthorizeReloadAsync(ConsulCall call)
-    {
-        if (call.Agent is null)
-        {
-            throw ConsulException.ServerError(
-                "A PaxosStore server reads no service files: use consul services register, or run an agent"
-            );
-        }
-
-        await AuthorizeAsync(call, AclResource.Agent);
-        await call.WriteEmptyAsync();
-    }
-
-    /// <summary>Checks the client's own token, because an agent forwards these routes like any other.</summary>
-    private async Task<(AgentIdentity Agent, CatalogView Catalog)> AuthorizeAsync(ConsulCall call, AclResource resource)
-    {
-        var agent = call.Agent ?? throw ConsulException.BadRequest("Only an agent may use this endpoint");
+        var agent = RequireAgent(call);
         var catalog = store.OpenCatalog(await store.ReadAsync(call, ReadConsistency.Linearizable));
-        catalog.Demand(resource, agent.Node, Access.Write);
-        return (agent, catalog.Records);
+        catalog.Demand(AclResource.Node, agent.Node, Access.Write);
+        var request = await ReadAsync(call, AgentJson.Default.SyncRequest);
+        if (!IsValid(request))
+        {
+            throw ConsulException.BadRequest("Invalid sync request");
+        }
+
+        await RenewAsync(call, request, catalog.Records);
+        var results = request.Results.DistinctBy(result => result.Id, StringComparer.OrdinalIgnoreCase);
+        await Task.WhenAll(results.Select(result => WriteResultAsync(agent, catalog.Records, result, call.Aborted)));
+
+        var view = call.Account.Meter(store.View);
+        var isOpen = view.Auth.IsOpen(ClientApi.Consul);
+        var rights = isOpen ? [] : FindChangedRights(call, view, request.Tokens);
+        var reply = new SyncReply(ListEntries(agent.Node, view, request.Version), isOpen, rights);
+        await WriteAsync(call, reply, AgentJson.Default.SyncReply);
+    }
+
+    private async Task RegisterAsync(ConsulCall call)
+    {
+        RequireAgent(call);
+        var body = await ReadAsync(call, AgentJson.Default.EntryRegistration);
+        var node = nodes.Find(await store.ReadLocalCatalogAsync(call), call);
+        var service = body.Service is null ? null : body.Service with { Node = node.Name };
+        var checks = body.Checks.Select(check => Validate(check) with { Node = node.Name });
+        await store.ExecuteAsync(
+            call,
+            new CatalogRegisterCommand(node, KeepsNode: true, service, [.. checks], true, body.ReplacesChecks)
+        );
+        await call.WriteEmptyAsync();
+    }
+
+    /// <summary>Tells a caller its own rights.</summary>
+    private async Task DescribeCallerAsync(ConsulCall call)
+    {
+        var (view, caller) = await store.ReadAsync(call, ReadConsistency.Linearizable);
+        var rights = TokenRights.Open;
+        if (!view.Auth.IsOpen(ClientApi.Consul))
+        {
+            Authenticator.ThrowIfError(view.Auth.CheckUser(caller));
+            var user = caller!.Value.User;
+            var token = new CatalogView(view).TokenOf(call.Credentials.Secret ?? call.Token)?.Record;
+            rights = TokenRights.Of(view, user, token?.User == user ? token : null);
+        }
+
+        await WriteAsync(call, rights, AgentJson.Default.TokenRights);
+    }
+
+    private async Task RenewAsync(ConsulCall call, SyncRequest request, CatalogView catalog)
+    {
+        var agent = RequireAgent(call);
+        var storedNode = catalog.Node(agent.Node)?.Record;
+        var storedLease = AgentLease.Find(catalog, agent.Node);
+        var node = Describe(agent, request.Node, catalog);
+        var lease = AgentLease.Create(node.Name) with
+        {
+            DeregisterAfter = options.DeadNodeTimeout,
+            Definition = request.Files is { } files
+                ? JsonSerializer.Serialize(files, AgentJson.Default.FileManifest)
+                : storedLease?.Definition ?? "",
+        };
+        var isCurrent =
+            (storedLease?.Definition, storedLease?.DeregisterAfter) == (lease.Definition, lease.DeregisterAfter)
+            && (storedNode!.Id, storedNode.Address) == (node.Id, node.Address)
+            && storedNode.Meta.SequenceEqual(node.Meta)
+            && storedNode.TaggedAddresses.SequenceEqual(node.TaggedAddresses);
+        try
+        {
+            if (!isCurrent)
+            {
+                await store.ExecuteAsync(
+                    call,
+                    new CatalogRegisterCommand(node, KeepsNode: false, null, [lease], KeepsStatus: false, false)
+                );
+                return;
+            }
+        }
+        catch (KvException e) when (IsFull(e) && storedLease is not null && storedNode!.Address == node.Address)
+        {
+            // The next sync tries the new fields again. Until then, the host must not lose its locks.
+        }
+
+        // Renew with a status update instead of a registration, which a full store refuses.
+        await store.ExecuteAsync(
+            call,
+            new CheckStatusCommand(node.Name, lease.Id, lease.Status, lease.Output, Definition: 0)
+        );
+    }
+
+    private static CatalogNode Describe(AgentIdentity agent, NodeDescription description, CatalogView catalog)
+    {
+        // A registration with the ID of another node would remove that node. A copy of a host's disk has such an ID.
+        var stored = catalog.Node(agent.Node)?.Record;
+        var id = stored?.Id ?? "";
+        if (id.Length == 0)
+        {
+            id = catalog.HasNodeWithId(description.Id) ? ConsulIds.NewUuid() : description.Id;
+        }
+
+        var node = new NodeInfo
+        {
+            ID = id,
+            Node = stored?.Name ?? agent.Node,
+            Address = agent.Address,
+            Meta = description.Meta,
+            TaggedAddresses = description.TaggedAddresses,
+        };
+        return node.ToRecord() with { Locality = stored?.Locality ?? StringMaps.Empty };
     }
 
     private async Task WriteResultAsync(
@@ -111,71 +162,114 @@ internal sealed class AgentSyncEndpoint(ConsulStore store, IKvStore unguarded) :
 
         try
         {
-            // Write as the member. The agent probes for every service on its node, but does not have their tokens.
+            // Write as the member. The agent reports for every service on its node, also after the token that
+            // registered the service has expired. A failed service would otherwise stay healthy in the catalog.
             var command = new CheckStatusCommand(agent.Node, result.Id, result.Status, result.Output, result.Revision);
             await unguarded.ExecuteAsync(command with { Caller = Caller.Member }, cancellation);
         }
-        catch (KvException e) when (e.Code == KvErrorCode.CheckNotFound)
+        catch (KvException e) when (e.Code == KvErrorCode.CheckNotFound || IsFull(e))
         {
-            // A client has just removed the check. The reply tells the agent.
+            // The reply shows the agent what is stored, and the agent reports the result again if it is still needed.
         }
     }
 
-    private static CatalogCommand CreateRenewal(AgentIdentity agent, CatalogView catalog)
+    private static NodeEntries? ListEntries(string node, KvView view, string knownVersion)
     {
-        var lease = AgentLease.Find(catalog, agent.Node);
-        if (lease is null || catalog.Node(agent.Node)!.Record.Address != agent.Address)
+        var catalog = new CatalogView(view);
+        var checks = catalog.ChecksOf(node).ToList();
+
+        // The count and the highest revision identify the set of checks: a removal lowers the count, and any other
+        // change raises the highest revision. A restore brings back old revisions, but under a new incarnation.
+        var version =
+            $"{view.Cluster.Incarnation}-{catalog.LastChange(CatalogTopic.Node(node))}-{checks.Count}-"
+            + $"{checks.Select(check => check.ModRevision).DefaultIfEmpty().Max()}";
+        if (version == knownVersion)
         {
-            return CreateRegistration(agent, catalog, lease?.Definition ?? "");
+            return null;
         }
 
-        // Renew with a status update instead of a registration. A full store refuses registrations, so the agent's
-        // lease would expire and its host would lose its locks.
-        var alive = AgentLease.Create(agent.Node);
-        return new CheckStatusCommand(agent.Node, alive.Id, alive.Status, alive.Output, Definition: 0);
-    }
-
-    private static CatalogRegisterCommand CreateRegistration(AgentIdentity agent, CatalogView catalog, string manifest)
-    {
-        var node = catalog.Node(agent.Node)?.Record ?? new NodeInfo { Node = agent.Node }.ToRecord();
-        return new CatalogRegisterCommand(
-            node with
-            {
-                Address = agent.Address,
-                IsImplied = false,
-            },
-            KeepsNode: false,
-            Service: null,
-            Checks: [AgentLease.Create(node.Name) with { Definition = manifest }],
-            KeepsStatus: false,
-            ReplacesChecks: false
+        var manifest = AgentLease.Find(catalog, node)?.Definition ?? "";
+        return new NodeEntries(
+            version,
+            catalog.Node(node)?.Record.Id ?? "",
+            manifest.Length > 0 ? JsonSerializer.Deserialize(manifest, AgentJson.Default.FileManifest)! : new([], []),
+            [.. catalog.ServicesOf(node).Select(service => service.Record)],
+            [
+                .. checks
+                    .Where(check => !check.Record.IsAgentLease())
+                    .Select(check => new StoredCheck(check.Record, check.ModRevision)),
+            ]
         );
     }
 
-    private static SyncReply CreateReply(AgentIdentity agent, KvView view, string knownVersion)
+    private Dictionary<string, TokenRights?> FindChangedRights(
+        ConsulCall call,
+        KvView view,
+        Dictionary<string, string> versions
+    )
     {
         var catalog = new CatalogView(view);
-        var checks = catalog
-            .ChecksOf(agent.Node)
-            .Where(check => AgentLease.IsRunByAgent(catalog, check.Record))
-            .Select(check => new AssignedCheck(
-                check.Record.Definition,
-                new CheckState(check.Record.Id, check.ModRevision, check.Record.Status, check.Record.Output)
-            ))
-            .ToArray();
+        var version = TokenRights.VersionOf(view);
 
-        // The count and the highest revision identify the set of checks: a removal lowers the count, and any other
-        // change raises the highest revision.
-        var version = $"{checks.Length}-{checks.Select(check => check.Stored.Revision).DefaultIfEmpty().Max()}";
-        var hasManifest = AgentLease.Find(catalog, agent.Node) is { Definition.Length: > 0 };
-        return new SyncReply(version, version == knownVersion ? null : checks, hasManifest, view.Cluster.Incarnation);
+        // The rights without credentials also depend on the default tokens, which the version does not cover.
+        return versions
+            .Where(known => known.Value != version || known.Key.Length == 0)
+            .ToDictionary(known => known.Key, known => Find(known.Key.IfEmpty(AclToken.DigestOf(call.DefaultToken))));
+
+        TokenRights? Find(string digest) =>
+            catalog.TokenWithDigest(digest)?.Record is { } token
+            && !token.HasExpired(time.GetUtcNow().ToUnixTimeMilliseconds())
+                ? TokenRights.Of(view, token.User, token)
+                : null;
     }
+
+    private static bool IsValid(SyncRequest request) =>
+        request.Results.All(result =>
+            result is { Output.Length: <= AgentProtocol.MaxOutputLength } && Enum.IsDefined(result.Status)
+        )
+        && request.Tokens.Count <= AgentProtocol.MaxKnownTokens + 1
+        && request.Node.Meta.Concat(request.Node.TaggedAddresses).All(pair => pair.Value is not null)
+        && (request.Files is not { } files || !files.Services.Concat(files.Checks).Any(string.IsNullOrEmpty));
+
+    /// <summary>Every reader of the catalog parses a check's definition, so an invalid one must not be stored.</summary>
+    private static CatalogCheck Validate(CatalogCheck? check)
+    {
+        if (check is not { Id.Length: > 0 } || !Enum.IsDefined(check.Kind) || !Enum.IsDefined(check.Status))
+        {
+            throw ConsulException.BadRequest("Invalid check");
+        }
+
+        CheckRegistration.RejectLeaseId(check.Id);
+        var json = Encoding.UTF8.GetBytes(check.Definition.IfEmpty("{}"));
+        if (check.Kind != CheckKind.None)
+        {
+            return check with { Definition = Decode<CheckDefinition>().ToStored() };
+        }
+
+        var external = Decode<ExternalCheckDefinition>();
+        return check with { Definition = external.ToStored(external.Type) };
+
+        T Decode<T>() => RequestDecoder.Decode(json, ConsulJson.Contract<T>(), "Invalid check: ");
+    }
+
+    private static bool IsFull(KvException error) =>
+        error.Code
+            is KvErrorCode.NoSpace
+                or KvErrorCode.NoMemory
+                or KvErrorCode.ShareExceeded
+                or KvErrorCode.QuotaExceeded;
+
+    private static AgentIdentity RequireAgent(ConsulCall call) =>
+        call.Agent ?? throw ConsulException.BadRequest("Only an agent may use this endpoint");
+
+    private static Task WriteAsync<T>(ConsulCall call, T value, JsonTypeInfo<T> type) =>
+        call.WriteAsync(JsonSerializer.SerializeToUtf8Bytes(value, type), "application/json");
 
     private static async Task<T> ReadAsync<T>(ConsulCall call, JsonTypeInfo<T> type)
     {
         try
         {
-            var body = await call.ReadBodyAsync();
+            var body = await call.ReadJsonBodyAsync();
             return JsonSerializer.Deserialize(body, type) ?? throw new JsonException("the body is null");
         }
         catch (JsonException e)

@@ -48,6 +48,9 @@ internal sealed class EventEndpoint(ConsulStore store, ClientNodes nodes) : ICon
         var node = nodes.Find(catalog, call).Name;
         var incarnation = store.View.Cluster.Incarnation;
         var verdicts = new Dictionary<(string, string, string), bool>();
+
+        // Decode the node's services at most once, however many filters there are, and keep only what filters match.
+        var services = new Lazy<ILookup<string, string?>>(() => ListTags(catalog.Records, node));
         var events = catalog
             .Records.Events.Select(fired => new UserEvent(fired.Record, incarnation, fired.CreateRevision)
             {
@@ -69,23 +72,42 @@ internal sealed class EventEndpoint(ConsulStore store, ClientNodes nodes) : ICon
             var filters = (fired.NodeFilter, fired.ServiceFilter, fired.TagFilter);
             if (!verdicts.TryGetValue(filters, out var verdict))
             {
-                verdicts[filters] = verdict = Targets(fired, node, catalog.Records, call.Account);
+                verdicts[filters] = verdict = Targets(fired, node, services, call.Account);
             }
 
             return verdict;
         }
     }
 
-    private static bool Targets(UserEvent fired, string node, CatalogView records, RequestAccount account)
+    /// <summary>Returns the distinct tags of each service name. Each name also has null, so that none is missing.</summary>
+    private static ILookup<string, string?> ListTags(CatalogView records, string node)
+    {
+        var pairs = new HashSet<(string Name, string? Tag)>();
+        foreach (var service in records.ScanServices(node).Select(service => service.Record))
+        {
+            foreach (var tag in service.Tags.Prepend<string?>(null).Where(tag => pairs.Add((service.Name, tag))))
+            {
+                records.Keep(tag ?? service.Name);
+            }
+        }
+
+        return pairs.ToLookup(pair => pair.Name, pair => pair.Tag);
+    }
+
+    private static bool Targets(
+        UserEvent fired,
+        string node,
+        Lazy<ILookup<string, string?>> services,
+        RequestAccount account
+    )
     {
         using var nodeFilter = Compile(fired.NodeFilter, account);
         using var serviceFilter = Compile(fired.ServiceFilter, account);
         using var tagFilter = Compile(fired.TagFilter, account);
-        return nodeFilter?.IsMatch(node) != false
-            && (serviceFilter is null || records.ServicesWhere(node, IsTargeted).Any());
+        return nodeFilter?.IsMatch(node) != false && (serviceFilter is null || services.Value.Any(IsTargeted));
 
-        bool IsTargeted(CatalogService service) =>
-            serviceFilter.IsMatch(service.Name) && (tagFilter is null || service.Tags.Any(tagFilter.IsMatch));
+        bool IsTargeted(IGrouping<string, string?> tags) =>
+            serviceFilter.IsMatch(tags.Key) && (tagFilter is null || tags.OfType<string>().Any(tagFilter.IsMatch));
     }
 
     private static GoPattern? Compile(string pattern, RequestAccount account, string errorPrefix = "Invalid filter") =>

@@ -36,8 +36,8 @@ internal sealed class KvEndpoint(ConsulStore store) : IConsulEndpoint
         var op = flag switch
         {
             "cas" => set with { Verb = ConsulVerb.Cas, Index = (long)GetNumber(call, flag) },
-            "acquire" => set with { Verb = ConsulVerb.Lock, Session = GetSession(call, flag) },
-            "release" => set with { Verb = ConsulVerb.Unlock, Session = GetSession(call, flag) },
+            "acquire" => set with { Verb = ConsulVerb.Lock, Session = ConsulIds.ParseSession(GetSession(call, flag)) },
+            "release" => set with { Verb = ConsulVerb.Unlock, Session = ConsulIds.ParseHolder(GetSession(call, flag)) },
             _ => set,
         };
         await ExecuteAsync(call, op);
@@ -169,10 +169,8 @@ internal sealed class KvEndpoint(ConsulStore store) : IConsulEndpoint
     private static byte[] RequireKey(ConsulCall call) =>
         call.ArgumentBytes is { Length: > 0 } key ? key : throw ConsulException.BadRequest("Missing key name");
 
-    private static long GetSession(ConsulCall call, string name) =>
-        call.Parameter(name) is { Length: > 0 } id
-            ? ConsulIds.ParseSession(id)
-            : throw ConsulException.ServerError("missing session");
+    private static string GetSession(ConsulCall call, string name) =>
+        call.Parameter(name) is { Length: > 0 } id ? id : throw ConsulException.ServerError("missing session");
 
     private static ulong GetNumber(ConsulCall call, string name) =>
         call.Number(name)

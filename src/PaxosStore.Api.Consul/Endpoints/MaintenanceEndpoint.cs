@@ -5,7 +5,7 @@ using PaxosStore.Kv.Consul;
 namespace PaxosStore.Api.Consul.Endpoints;
 
 /// <summary>Maintenance mode, which adds a critical check to the client's node or to one of its services.</summary>
-internal sealed class MaintenanceEndpoint(ClientNodes nodes) : IConsulEndpoint
+internal sealed class MaintenanceEndpoint(IClientNodes nodes) : IConsulEndpoint
 {
     public IEnumerable<ConsulRoute> Routes =>
         [
@@ -31,7 +31,7 @@ internal sealed class MaintenanceEndpoint(ClientNodes nodes) : IConsulEndpoint
         await SetModeAsync(call, node, check, enable);
     }
 
-    private static async Task SetModeAsync(ConsulCall call, ClientNode node, CatalogCheck check, bool enable)
+    private static async Task SetModeAsync(ConsulCall call, IClientNode node, CatalogCheck check, bool enable)
     {
         // Enabling twice keeps the first reason.
         var isEnabled = node.FindCheck(check.Id) is not null;

@@ -32,7 +32,7 @@ internal sealed class TxnEndpoint(ConsulStore store, ConsulOptions options) : IC
         var isReadOnly = !body.Any(operation => operation.Content.IsWrite);
         var (ops, errors) = Translate(body);
         var early = Array.FindAll(errors, error => !body[error.OpIndex].Content.FailsWhenApplied);
-        var outcome = early.Length > 0 ? new Outcome([], early) : await RunAsync(call, ops, errors, isReadOnly);
+        var outcome = early.Length > 0 ? new Outcome([], early) : await RunAsync(call, body, ops, errors, isReadOnly);
         ReadConsistency? consistency = isReadOnly ? store.GetConsistency(call) : null;
         if (consistency is { } read)
         {
@@ -112,6 +112,7 @@ internal sealed class TxnEndpoint(ConsulStore store, ConsulOptions options) : IC
 
     private async Task<Outcome> RunAsync(
         ConsulCall call,
+        TxnOperation[] body,
         ImmutableArray<ConsulOp> ops,
         TxnError[] invalid,
         bool isReadOnly
@@ -139,7 +140,7 @@ internal sealed class TxnEndpoint(ConsulStore store, ConsulOptions options) : IC
         var errors = result
             .Failures.Select(failure =>
                 Array.Find(invalid, error => error.OpIndex == failure.Op)
-                ?? TxnError.From(ops[(int)failure.Op], failure)
+                ?? TxnError.From(ops[(int)failure.Op], failure, body[failure.Op].KV?.Session ?? "")
             )
             .ToArray();
         return errors.Length > 0 ? new Outcome([], errors) : new Outcome(result.Entries, Errors: null);

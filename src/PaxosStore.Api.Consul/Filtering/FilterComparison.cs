@@ -28,7 +28,7 @@ internal sealed record FilterComparison(string[] Selector, FilterOperator Operat
     private string Name => string.Join('.', Selector);
 
     /// <exception cref="ConsulException">The type has no such field, or the field has no such operator.</exception>
-    internal Predicate<object?> Compile(JsonTypeInfo type, RequestAccount account, int depth = 0)
+    internal Predicate<object?> Compile(JsonTypeInfo type, RequestAccount? account, int depth = 0)
     {
         if (depth == Selector.Length)
         {
@@ -63,7 +63,7 @@ internal sealed record FilterComparison(string[] Selector, FilterOperator Operat
         return owner => testProperty(owner is null ? null : property.Get!(owner));
     }
 
-    private Predicate<object?> CompileTest(JsonTypeInfo type, RequestAccount account)
+    private Predicate<object?> CompileTest(JsonTypeInfo type, RequestAccount? account)
     {
         var isText = type.Type == typeof(string) || type.Type.IsEnum;
         switch (Operator)

@@ -5,7 +5,7 @@ namespace PaxosStore.Api.Consul.Filtering;
 /// <summary>
 /// Compiles a filter expression: comparisons joined by <c>not</c>, <c>and</c> and <c>or</c>, in order of precedence.
 /// </summary>
-internal sealed class FilterParser(FilterScanner scanner, JsonTypeInfo type, RequestAccount account, bool isStrict)
+internal sealed class FilterParser(FilterScanner scanner, JsonTypeInfo type, RequestAccount? account, bool isStrict)
 {
     private const int MaxDepth = 100;
     private const int MaxPatterns = 16;
@@ -15,13 +15,13 @@ internal sealed class FilterParser(FilterScanner scanner, JsonTypeInfo type, Req
     /// <summary>Returns a predicate over items of the type. A blank expression selects all items.</summary>
     /// <param name="text">The expression.</param>
     /// <param name="type">The contract of the items.</param>
-    /// <param name="account">Pays for the patterns.</param>
+    /// <param name="account">Pays for the patterns. An agent has none.</param>
     /// <param name="isStrict">See <see cref="FilterComparison.IsStrict"/>.</param>
     /// <exception cref="ConsulException">The expression is invalid.</exception>
     internal static Func<T, bool> Parse<T>(
         string text,
         JsonTypeInfo<T> type,
-        RequestAccount account,
+        RequestAccount? account,
         bool isStrict = false
     )
     {

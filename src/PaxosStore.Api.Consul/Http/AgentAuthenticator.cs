@@ -19,7 +19,9 @@ internal sealed class AgentAuthenticator(Authenticator authenticator)
     internal async ValueTask<AgentIdentity?> AuthenticateAsync(ConsulCall call)
     {
         var node = ConsulNames.CheckLength(call.Headers[AgentProtocol.NodeHeader].ToString());
-        if (node.Length == 0)
+
+        // A caller's own rights concern no node. An agent whose token is refused can thus still serve its host.
+        if (node.Length == 0 || call.Path == AgentProtocol.RightsPath)
         {
             return null;
         }

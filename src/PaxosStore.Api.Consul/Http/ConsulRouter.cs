@@ -20,13 +20,7 @@ internal sealed class ConsulRouter(
     ILogger<ConsulRouter> logger
 )
 {
-    private const string PlainText = "text/plain; charset=utf-8";
-
-    // The first route for a path and a method wins.
-    private readonly ILookup<string, ConsulRoute> _routes = endpoints
-        .SelectMany(endpoint => endpoint.Routes)
-        .DistinctBy(route => (route.Path, route.Method))
-        .ToLookup(route => route.Path);
+    private readonly RouteTable _routes = new(endpoints);
 
     private readonly Counter<long> _requests = meters
         .CreateApiMeter()
@@ -48,11 +42,11 @@ internal sealed class ConsulRouter(
         }
         catch (ConsulException e)
         {
-            await WriteErrorAsync(http.Response, OnError(call, e));
+            await OnError(call, e).WriteAsync(http.Response);
         }
         catch (KvException e)
         {
-            await WriteErrorAsync(http.Response, OnError(call, ConsulException.From(e)));
+            await OnError(call, ConsulException.From(e)).WriteAsync(http.Response);
         }
         catch (BackupCancelledException)
         {
@@ -74,7 +68,7 @@ internal sealed class ConsulRouter(
         catch (Exception e) when (e is not IOException)
         {
             logger.ConsulRequestFailed(e, http.Request.Method, call?.Route?.Path ?? "");
-            await WriteErrorAsync(http.Response, ConsulException.ServerError("internal error"));
+            await ConsulException.ServerError("internal error").WriteAsync(http.Response);
         }
 
         if (call is not null)
@@ -148,7 +142,7 @@ internal sealed class ConsulRouter(
 
     private Task DispatchAsync(ConsulCall call)
     {
-        if (call.Path.Any(c => char.IsAscii(c) && char.IsControl(c)))
+        if (!RequestTarget.IsPrintable(call.Path))
         {
             throw ConsulException.BadRequest("");
         }
@@ -159,7 +153,7 @@ internal sealed class ConsulRouter(
             return call.RedirectAsync(cleanPath);
         }
 
-        var routes = FindRoutes(call.Path) ?? throw ConsulException.NotFound("");
+        var routes = _routes.Find(call.Path) ?? throw ConsulException.NotFound("");
         call.Route = routes.FirstOrDefault(route => route.Accepts(call));
         if (call.Route is not null)
         {
@@ -172,25 +166,9 @@ internal sealed class ConsulRouter(
             ? call.WriteEmptyAsync()
             : call.WriteTextAsync(
                 $"method {call.Method} not allowed",
-                PlainText,
+                ConsulException.PlainText,
                 StatusCodes.Status405MethodNotAllowed
             );
-    }
-
-    /// <summary>Finds the routes of the exact path, or else those of its longest prefix.</summary>
-    private IEnumerable<ConsulRoute>? FindRoutes(string path)
-    {
-        while (path.Length > 1)
-        {
-            if (_routes.Contains(path))
-            {
-                return _routes[path];
-            }
-
-            path = path[..(path.LastIndexOf('/', path.Length - 2) + 1)];
-        }
-
-        return null;
     }
 
     /// <summary>Rejects requests for other datacenters, namespaces, partitions and peers.</summary>
@@ -202,34 +180,6 @@ internal sealed class ConsulRouter(
             options.RequireLocalDatacenter(call.Parameter("dc").IfEmpty(call.Parameter("datacenter")));
         }
 
-        RequireDefault("ns", call.Headers["X-Consul-Namespace"], "Namespaces are a Consul Enterprise feature");
-        RequireDefault("partition", call.Headers["X-Consul-Partition"], "Partitions are a Consul Enterprise feature");
-        RequireDefault("sameness-group", header: null, "Sameness groups are a Consul Enterprise feature");
-        RequireDefault("sg", header: null, "Sameness groups are a Consul Enterprise feature");
-        RequireDefault("peer", header: null, "Cluster peering is not supported by PaxosStore");
-
-        void RequireDefault(string parameter, string? header, string reason)
-        {
-            if (call.Parameter(parameter).IfEmpty(header ?? "") is not ("" or "default"))
-            {
-                throw ConsulException.BadRequest($"Bad request: Invalid query parameter: \"{parameter}\" - {reason}");
-            }
-        }
-    }
-
-    private static async Task WriteErrorAsync(HttpResponse response, ConsulException error)
-    {
-        if (response.HasStarted)
-        {
-            return;
-        }
-
-        response.Clear();
-        response.StatusCode = error.Status;
-        if (error.Message.Length > 0)
-        {
-            response.ContentType = PlainText;
-            await response.WriteAsync(error.Message);
-        }
+        call.RequireDefaultScope();
     }
 }

@@ -32,6 +32,15 @@ internal sealed record CheckRegistration : CheckDefinition
         }
     }
 
+    /// <summary>On a node with an agent, the check with this ID is the agent's lease.</summary>
+    internal static void RejectLeaseId(string id)
+    {
+        if (ConsulNames.AreEqual(id, CatalogCheck.NodeAlive))
+        {
+            throw ConsulException.BadRequest($"Invalid check: the ID \"{id}\" belongs to the agent: choose another");
+        }
+    }
+
     internal CatalogCheck ToRecord(string node, string invalidStatusMessage)
     {
         Validate();

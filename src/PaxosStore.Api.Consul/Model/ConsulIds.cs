@@ -7,6 +7,7 @@ namespace PaxosStore.Api.Consul.Model;
 internal static class ConsulIds
 {
     internal const int UuidLength = 36;
+    private const long ForeignSession = -1;
     private const string SessionPrefix = "70617878-6f73-4000-";
 
     internal static string NewUuid() => new Guid(RandomNumberGenerator.GetBytes(16)).ToString();
@@ -26,14 +27,23 @@ internal static class ConsulIds
     /// <summary>Returns an empty string for 0, which means no session.</summary>
     internal static string FormatSession(long lease) => lease == 0 ? "" : SessionPrefix + FormatHalf(lease);
 
-    /// <summary>Returns the lease of a session, or 0 for an ID that this store did not issue.</summary>
-    internal static long ParseSession(string id)
-    {
-        if (id.Length != UuidLength)
-        {
-            throw ConsulException.ServerError("failed session lookup: index error: UUID must be 36 characters");
-        }
+    /// <summary>Returns the lease of a session that must be looked up, or 0 if this store did not issue the ID.</summary>
+    internal static long ParseSession(string id) =>
+        id.Length == UuidLength
+            ? ParseLease(id)
+            : throw ConsulException.ServerError("failed session lookup: index error: UUID must be 36 characters");
 
+    /// <summary>
+    /// Returns the lease to compare with the holder of a lock. Consul only compares texts there, so any ID is valid. A
+    /// foreign ID must not become 0, which is the holder of every free key: a check of the session would pass.
+    /// </summary>
+    internal static long ParseHolder(string id) =>
+        id.Length == 0 ? 0
+        : id.Length == UuidLength && ParseLease(id) is not 0 and var lease ? lease
+        : ForeignSession;
+
+    private static long ParseLease(string id)
+    {
         if (!id.StartsWith(SessionPrefix, StringComparison.OrdinalIgnoreCase))
         {
             return 0;

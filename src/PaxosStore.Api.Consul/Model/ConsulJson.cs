@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Collections;
 using System.Reflection;
 using System.Text.Json;
@@ -67,6 +68,19 @@ internal static class ConsulJson
     internal static JsonTypeInfo<T> Contract<T>() => (JsonTypeInfo<T>)Options.GetTypeInfo(typeof(T));
 
     internal static byte[] Serialize<T>(T value) => JsonSerializer.SerializeToUtf8Bytes(value, Contract<T>());
+
+    /// <summary>Serializes a reply, with the indentation of <c>?pretty</c> on request.</summary>
+    internal static byte[] Serialize<T>(T value, bool isPretty)
+    {
+        var buffer = new ArrayBufferWriter<byte>();
+        using (var json = new Utf8JsonWriter(buffer, new JsonWriterOptions { Indented = isPretty, IndentSize = 4 }))
+        {
+            JsonSerializer.Serialize(json, value, Contract<T>());
+        }
+
+        buffer.Write(isPretty ? "\n"u8 : []);
+        return buffer.WrittenSpan.ToArray();
+    }
 
     private static JsonSerializerOptions CreateOptions()
     {

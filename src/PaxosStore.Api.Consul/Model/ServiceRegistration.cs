@@ -73,6 +73,12 @@ internal sealed record ServiceRegistration
         }
     }
 
+    /// <summary>Returns why the metadata of a service or a node is invalid, or null.</summary>
+    internal static string? FindMetaError(IReadOnlyDictionary<string, string> meta) =>
+        meta.Count > MaxMetaPairs
+            ? $"Node metadata cannot contain more than {MaxMetaPairs} key/value pairs"
+            : meta.Select(pair => FindMetaError(pair.Key, pair.Value)).FirstOrDefault(found => found is not null);
+
     private void Validate()
     {
         var error = this switch
@@ -81,9 +87,7 @@ internal sealed record ServiceRegistration
             { Address: "0.0.0.0" or "::" or "[::]" } => "Invalid service address",
             { Weights.Passing: < 1 } => "Invalid Weights: Passing must be greater than 0",
             { Weights.Warning: < 0 } => "Invalid Weights: Warning must be greater than or equal 0",
-            { Meta.Count: > MaxMetaPairs } =>
-                $"Invalid Service Meta: Node metadata cannot contain more than {MaxMetaPairs} key/value pairs",
-            _ => Meta.Select(pair => FindMetaError(pair.Key, pair.Value)).FirstOrDefault(found => found is not null),
+            _ => FindMetaError(Meta) is { } reason ? $"Invalid Service Meta: {reason}" : null,
         };
         if (error is not null)
         {
@@ -93,7 +97,7 @@ internal sealed record ServiceRegistration
 
     private static string? FindMetaError(string key, string value)
     {
-        var prefix = $"Invalid Service Meta: Couldn't load metadata pair ('{key}', '{value}'): ";
+        var prefix = $"Couldn't load metadata pair ('{key}', '{value}'): ";
         return key switch
         {
             "" => prefix + "Key cannot be blank",

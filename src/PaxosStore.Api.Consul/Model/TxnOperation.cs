@@ -93,7 +93,12 @@ internal sealed record KvOperation : VerbOperation
         {
             Flags = Flags,
             Index = (long)Index,
-            Session = Session.Length > 0 ? ConsulIds.ParseSession(Session) : 0,
+            Session = verb switch
+            {
+                ConsulVerb.Lock => ConsulIds.ParseSession(Session),
+                ConsulVerb.Unlock or ConsulVerb.CheckSession => ConsulIds.ParseHolder(Session),
+                _ => 0,
+            },
         };
     }
 }

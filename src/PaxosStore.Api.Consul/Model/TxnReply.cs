@@ -11,8 +11,8 @@ internal sealed record TxnItem(NodeInfo? Node = null, NodeService? Service = nul
 /// <summary>A failed operation. Clients compare the text with Consul's.</summary>
 internal sealed record TxnError(long OpIndex, string What)
 {
-    internal static TxnError From(ConsulOp op, ConsulFailure failure) =>
-        new(failure.Op, op is ConsulKvOp keyOp ? Describe(keyOp, failure) : Describe((CatalogOp)op, failure));
+    internal static TxnError From(ConsulOp op, ConsulFailure failure, string session) =>
+        new(failure.Op, op is ConsulKvOp keyOp ? Describe(keyOp, failure, session) : Describe((CatalogOp)op, failure));
 
     private static string Describe(CatalogOp op, ConsulFailure failure)
     {
@@ -34,10 +34,9 @@ internal sealed record TxnError(long OpIndex, string What)
         };
     }
 
-    private static string Describe(ConsulKvOp op, ConsulFailure failure)
+    private static string Describe(ConsulKvOp op, ConsulFailure failure, string session)
     {
         var key = $"key \"{Encoding.UTF8.GetString(op.Key.Span)}\"";
-        var session = ConsulIds.FormatSession(op.Session);
         var holder = ConsulIds.FormatSession(failure.Found);
         return (failure.Error, op.Verb) switch
         {

@@ -1,36 +1,30 @@
 using System.Collections.Immutable;
 using PaxosStore.Api.Consul.AgentSupport;
+using PaxosStore.Api.Consul.Calls;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Machine;
-using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Consul.State;
 
-/// <summary>A client's node, with the services and checks that an agent on it would manage.</summary>
-internal sealed class ClientNode(CatalogNode node, ConsulCatalog catalog, Func<KvCommand, ValueTask<KvResult>> execute)
+/// <summary>The node of a client without an agent. Its services and checks exist only in the catalog.</summary>
+internal sealed class ClientNode(CatalogNode node, ConsulCatalog catalog, ConsulStore store, ConsulCall call)
+    : IClientNode
 {
-    internal string Name => node.Name;
+    public string Name => node.Name;
 
-    internal ConsulCatalog Catalog => catalog;
-
-    internal IEnumerable<CatalogService> Services =>
-        catalog.Records.ServicesWhere(Name, catalog.CanRead).Select(service => service.Record);
-
-    internal IEnumerable<CatalogService> ServicesNamed(string name) =>
+    public IEnumerable<HealthCheck> Checks =>
         catalog
-            .Records.ServicesWhere(Name, service => service.Name == name && catalog.CanRead(service))
-            .Select(service => service.Record);
-
-    /// <summary>The checks of the node and its services. An agent shows them without indexes.</summary>
-    internal IEnumerable<HealthCheck> Checks =>
-        catalog
-            .Records.ChecksWhere(Name, check => catalog.CanRead(check) && !AgentLease.IsLease(check))
+            .Records.ChecksWhere(Name, check => catalog.CanRead(check) && !check.IsAgentLease())
             .Select(check => catalog.Describe(check with { CreateRevision = 0, ModRevision = 0 }));
 
-    /// <exception cref="KvException">The client lacks the permission for the service.</exception>
-    internal CatalogService? FindService(string id, Access access = Access.Read)
+    public IEnumerable<CatalogService> ServicesWhere(Func<CatalogService, bool> selects) =>
+        catalog
+            .Records.ServicesWhere(Name, service => selects(service) && catalog.CanRead(service))
+            .Select(service => service.Record);
+
+    public CatalogService? FindService(string id, Access access = Access.Read)
     {
         var service = catalog.Records.Service(Name, id)?.Record;
         if (service is not null)
@@ -41,19 +35,23 @@ internal sealed class ClientNode(CatalogNode node, ConsulCatalog catalog, Func<K
         return service;
     }
 
-    internal CatalogCheck? FindCheck(string id) => catalog.Records.Check(Name, id)?.Record;
+    public CatalogCheck? FindCheck(string id) => catalog.Records.Check(Name, id)?.Record;
 
-    /// <summary>Registers a service and checks in one command, together with the node if it is new.</summary>
-    internal ValueTask<KvResult> RegisterAsync(
+    public CheckStatus StatusOf(CatalogService service) => catalog.Records.StatusOf(service);
+
+    public async Task<bool> WaitForChangeAsync(CatalogService service, TimeSpan wait) =>
+        await store.WaitForChangeAsync(call, [CatalogTopic.Instances(service.Name).Range], catalog.Revision, wait);
+
+    public Task RegisterAsync(
         CatalogService? service,
         ImmutableArray<CatalogCheck> checks,
         bool replacesChecks = false
-    ) => execute(new CatalogRegisterCommand(node, KeepsNode: true, service, checks, KeepsStatus: true, replacesChecks));
+    ) =>
+        ExecuteAsync(
+            new CatalogRegisterCommand(node, KeepsNode: true, service, checks, KeepsStatus: true, replacesChecks)
+        );
 
-    /// <summary>
-    /// Removes a service. Requires write access to the service; the catalog API also accepts write access to the node.
-    /// </summary>
-    internal ValueTask<KvResult> RemoveServiceAsync(string id)
+    public Task RemoveServiceAsync(string id)
     {
         if (FindService(id, Access.Write) is null)
         {
@@ -62,11 +60,10 @@ internal sealed class ClientNode(CatalogNode node, ConsulCatalog catalog, Func<K
             );
         }
 
-        return execute(new CatalogDeregisterCommand(Name, ServiceId: id, CheckId: ""));
+        return ExecuteAsync(new CatalogDeregisterCommand(Name, ServiceId: id, CheckId: ""));
     }
 
-    /// <summary>Removes a check. A service check needs write access to its service.</summary>
-    internal ValueTask<KvResult> RemoveCheckAsync(string id)
+    public Task RemoveCheckAsync(string id)
     {
         var check = FindCheck(id);
         if (check is null)
@@ -80,12 +77,22 @@ internal sealed class ClientNode(CatalogNode node, ConsulCatalog catalog, Func<K
             catalog.Demand(AclResource.Service, check.ServiceName, Access.Write);
         }
 
-        return execute(new CatalogDeregisterCommand(Name, ServiceId: "", CheckId: id));
+        return ExecuteAsync(new CatalogDeregisterCommand(Name, ServiceId: "", CheckId: id));
     }
 
-    /// <summary>Sets the status of a TTL check and restarts its timer.</summary>
-    internal ValueTask<KvResult> UpdateCheckAsync(string id, CheckStatus status, string output) =>
-        execute(new CheckStatusCommand(Name, id, status, output, Definition: 0));
+    public Task UpdateCheckAsync(string id, CheckStatus status, string output) =>
+        ExecuteAsync(new CheckStatusCommand(Name, id, status, output, Definition: 0));
+
+    private async Task ExecuteAsync(KvCommand command)
+    {
+        // A server's node can have an agent too, which would undo the change within seconds.
+        if (AgentLease.Find(catalog.Records, Name) is { Status: CheckStatus.Passing })
+        {
+            throw ConsulException.ServerError($"Node \"{Name}\" has an agent: send this request to that agent");
+        }
+
+        await store.ExecuteAsync(call, command);
+    }
 
     /// <summary>
     /// Throws if another agent node has the ID, because the client may have registered it from a different address.

@@ -1,5 +1,6 @@
 using System.Net;
 using Microsoft.AspNetCore.Http;
+using PaxosStore.Api.Consul.AgentSupport;
 using PaxosStore.Api.Consul.Calls;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Kv;
@@ -11,25 +12,26 @@ namespace PaxosStore.Api.Consul.State;
 /// Finds the node of a client by its address, unless an agent names the node. Services with the same ID on different
 /// hosts stay separate, and every server finds the same node.
 /// </summary>
-internal sealed class ClientNodes(ConsulOptions options, ConsulStore store)
+internal sealed class ClientNodes(ConsulOptions options, ConsulStore store) : IClientNodes
 {
     private const string SharedNodeName = "shared";
 
-    /// <summary>Reads the client's node from the latest state.</summary>
-    internal async ValueTask<ClientNode> OpenAsync(ConsulCall call)
-    {
-        var catalog = store.OpenCatalog(await store.ReadAsync(call, ReadConsistency.Linearizable));
-        return new ClientNode(Find(catalog, call), catalog, command => store.ExecuteAsync(call, command));
-    }
+    public async ValueTask<IClientNode> OpenAsync(ConsulCall call) =>
+        Open(call, await store.ReadAsync(call, ReadConsistency.Linearizable));
 
-    /// <summary>Finds the client's node, which may not be stored yet.</summary>
+    public async ValueTask<IClientNode> ReadAsync(ConsulCall call) => Open(call, await store.ReadLastKnownAsync(call));
+
+    /// <summary>
+    /// Finds the client's node, which may not be stored yet. A client that bypasses the agent of its host does not get
+    /// the agent's node, because the agent would remove what the client registers there.
+    /// </summary>
     internal CatalogNode Find(ConsulCatalog catalog, ConsulCall call) =>
         call.Agent is { } agent
             ? catalog.FindAnyNode(agent.Node)?.Record ?? CreateNode(agent.Node, agent.Address)
-            : Find(catalog, GetClientAddress(call));
+            : Find(catalog, GetClientAddress(call), node => AgentLease.Find(catalog.Records, node) is null);
 
-    /// <summary>Prefers a server's node, then the oldest node with the address, then a new node.</summary>
-    internal CatalogNode Find(ConsulCatalog catalog, IPAddress client)
+    /// <summary>Prefers a server's node, then the oldest accepted node with the address, then a new node.</summary>
+    private CatalogNode Find(ConsulCatalog catalog, IPAddress client, Predicate<string> accepts)
     {
         if (options.UseSharedNode)
         {
@@ -45,7 +47,10 @@ internal sealed class ClientNodes(ConsulOptions options, ConsulStore store)
             node = catalog.FindAnyNode(options.NodeName);
         }
 
-        node ??= catalog.Records.NodesAt(address).MinBy(known => known.CreateRevision);
+        node ??= catalog
+            .Records.NodesAt(address)
+            .Where(known => accepts(known.Record.Name))
+            .MinBy(known => known.CreateRevision);
         return node?.Record ?? CreateNode("host-" + address.Replace('.', '-').Replace(':', '-'), address);
     }
 
@@ -69,13 +74,13 @@ internal sealed class ClientNodes(ConsulOptions options, ConsulStore store)
 
     /// <summary>Returns the node that a <c>near</c> value names.</summary>
     internal string ResolveNear(ConsulCatalog catalog, string near, ConsulCall call) =>
-        near is "_agent" or "_ip" ? Find(catalog, call).Name : near;
+        near is "_agent" or "_ip" ? call.Agent?.Node ?? ResolveNear(catalog, near, GetClientAddress(call)) : near;
 
     /// <summary>
     /// Returns the node that a <c>near</c> value names, for a client of which only the address is known.
     /// </summary>
     internal string ResolveNear(ConsulCatalog catalog, string near, IPAddress client) =>
-        near is "_agent" or "_ip" ? Find(catalog, client).Name : near;
+        near is "_agent" or "_ip" ? Find(catalog, client, _ => true).Name : near;
 
     /// <summary>
     /// Follows <c>X-Forwarded-For</c> from the right while the hop is a trusted proxy. The client may have forged the
@@ -102,6 +107,12 @@ internal sealed class ClientNodes(ConsulOptions options, ConsulStore store)
         }
 
         return address;
+    }
+
+    private ClientNode Open(ConsulCall call, CallerView state)
+    {
+        var catalog = store.OpenCatalog(state);
+        return new ClientNode(Find(catalog, call), catalog, store, call);
     }
 
     private static IPAddress Unmap(IPAddress address) => address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address;

@@ -38,6 +38,7 @@ internal sealed class ConsulStore(
     private const double MaxJitter = 1.0 / 16;
     private static readonly TimeSpan DefaultWait = TimeSpan.FromMinutes(5);
     private static readonly TimeSpan MaxWait = TimeSpan.FromMinutes(10);
+    private static readonly string[] CachedPaths = ["/v1/catalog/", "/v1/health/", "/v1/query/"];
 
     internal StoreStatus Status => store.Status;
 
@@ -45,6 +46,8 @@ internal sealed class ConsulStore(
 
     /// <summary>This member's latest state, without access control.</summary>
     internal KvView View => store.View;
+
+    private bool HasLeader => store.Status.LeaderId != 0 && store.Outage != Outage.Partitioned;
 
     internal async ValueTask<KvResult> ExecuteAsync(ConsulCall call, KvCommand command)
     {
@@ -69,6 +72,24 @@ internal sealed class ConsulStore(
         await outages.AdmitAsync(call.Http, acceptsStale: consistency == ReadConsistency.Serializable);
         call.HasRead = true;
         return await ForCaller(call).ReadAsync(consistency, call.Aborted);
+    }
+
+    /// <summary>Reads the latest state, or this member's last known one if there is no leader.</summary>
+    internal async ValueTask<CallerView> ReadLastKnownAsync(ConsulCall call)
+    {
+        if (HasLeader)
+        {
+            try
+            {
+                return await ReadAsync(call, ReadConsistency.Linearizable);
+            }
+            catch (KvException e) when (ConsulException.IsLeaderless(e))
+            {
+                // The member has lost its leader during the read.
+            }
+        }
+
+        return await ReadAsync(call, ReadConsistency.Serializable);
     }
 
     /// <summary>Reads this member's copy of the catalog, also without a quorum or out of service.</summary>
@@ -241,6 +262,11 @@ internal sealed class ConsulStore(
             throw ConsulException.BadRequest($"Cannot specify ?{other} with ?consistent, conflicting semantics.");
         }
 
+        // Consul's agent answers such a query of the catalog from its cache when the servers have no leader.
+        allowsStale |=
+            call.Has("cached")
+            && !HasLeader
+            && CachedPaths.Any(path => call.Path.StartsWith(path, StringComparison.Ordinal));
         return allowsStale && !ExceedsMaxStale(call) ? ReadConsistency.Serializable : ReadConsistency.Linearizable;
     }
 

@@ -408,11 +408,20 @@ internal sealed class ConsulContents(ConsulHttp server)
             Omissions.Add($"the templated policies of {Text(grantee, "Name")}{Text(grantee, "AccessorID")}");
         }
 
-        content["Policies"] = PickEach("Policies", "ID");
-        content["Roles"] = PickEach("Roles", "ID");
+        content["Policies"] = PickLinks("Policies");
+        content["Roles"] = PickLinks("Roles");
         content["ServiceIdentities"] = PickEach("ServiceIdentities", "ServiceName", "Datacenters");
         content["NodeIdentities"] = PickEach("NodeIdentities", "NodeName", "Datacenter");
         return PickAll(content);
+
+        // Consul shows a link as its writer spelled it, perhaps in capitals. The cluster shows the target's own ID.
+        JsonArray PickLinks(string list) =>
+            [
+                .. Items(grantee, list)
+                    .Select(link => Text(link, "ID").ToLowerInvariant())
+                    .Distinct()
+                    .Select(id => (JsonNode)new JsonObject { ["ID"] = id }),
+            ];
 
         JsonArray PickEach(string list, params string[] fields) =>
             [.. Items(grantee, list).Select(item => (JsonNode)Pick(item, fields))];

@@ -99,7 +99,7 @@ public sealed record AclPolicy(string Id, string Name, string Description, strin
 /// <summary>
 /// A Consul ACL token. Each token maps to a store user, who has the roles of the token's <see cref="AclProfile"/>s.
 /// </summary>
-/// <param name="Accessor">The public ID: a UUID in lower case.</param>
+/// <param name="Accessor">The public ID: a UUID as its creator wrote it. Lookups ignore its case.</param>
 /// <param name="Secret">The secret that clients send. It is empty in the anonymous token.</param>
 /// <param name="Description">A human-readable description.</param>
 /// <param name="Policies">The policy IDs. Deleted policies are ignored.</param>

@@ -318,13 +318,14 @@ internal sealed class CatalogEdit
 
     /// <summary>
     /// Returns how long a check may stay in its current status, or zero for no limit. A critical check can deregister a
-    /// service, but not a node.
+    /// service, but only an agent's lease can deregister a node.
     /// </summary>
     public static TimeSpan LimitOf(CatalogCheck check) =>
         check switch
         {
             { Status: not CheckStatus.Critical } => check.Ttl,
             { ServiceId.Length: > 0 } => check.DeregisterAfter,
+            _ when check.IsAgentLease() => check.DeregisterAfter,
             _ => TimeSpan.Zero,
         };
 
@@ -475,7 +476,7 @@ internal sealed class CatalogEdit
                     End(Read(key, content, CatalogSession.Read));
                     return;
                 case CatalogKeys.Checks:
-                    Expire(Read(key, content, CatalogCheck.Read));
+                    Expire(Read(key, content, CatalogCheck.Read), lease);
                     break;
                 case CatalogKeys.Tokens:
                     AclEdit.Expire(this, Read(key, content, AclToken.Read));
@@ -487,22 +488,44 @@ internal sealed class CatalogEdit
         }
     }
 
-    private void Expire(CatalogCheck check)
+    private void Expire(CatalogCheck check, KeyLease timer)
     {
-        if (check.Status == CheckStatus.Critical)
+        if (FindLiveAgent(check) is { } agent)
+        {
+            // An agent runs the timers of its own checks, and reports only changes. This timer is for its death.
+            _leases[timer.Id] = DeadlineAfter(LimitOf(check) > agent.Ttl ? LimitOf(check) : agent.Ttl);
+        }
+        else if (check.Status != CheckStatus.Critical)
+        {
+            // The "TTL expired" text makes the record larger, and the quota cannot refuse an expiry. So in a full
+            // store, the check keeps its old output.
+            var output = State.Quota.AllowsCheckOutput ? CatalogCheck.DescribeExpiry(check.Output) : check.Output;
+            Put(check with { Status = CheckStatus.Critical, Output = output });
+        }
+        else if (!check.IsAgentLease())
         {
             RemoveService(check.Node, check.ServiceId);
-            return;
         }
-
-        // The "TTL expired" text makes the record larger, and the quota cannot refuse an expiry. So in a full store,
-        // the check keeps its old output.
-        var output =
-            !State.Quota.AllowsCheckOutput ? check.Output
-            : check.Output.Length == 0 ? "TTL expired"
-            : $"TTL expired (last output before timeout follows): {check.Output}";
-        Put(check with { Status = CheckStatus.Critical, Output = output });
+        else if (State.Quota.AllowsRewrite && State.LogTime - timer.Deadline <= check.Ttl)
+        {
+            RemoveNode(check.Node);
+        }
+        else
+        {
+            // The log's time stops without a quorum, but it runs in two other outages in which the store refuses a
+            // returning agent: while it is too full to change a status, and while it is frozen, which makes this expiry
+            // late. The agent may be alive, so its time starts again.
+            _leases[timer.Id] = DeadlineAfter(check.DeregisterAfter);
+        }
     }
+
+    /// <summary>Returns the lease of the live agent that runs a check, or null.</summary>
+    private CatalogCheck? FindLiveAgent(CatalogCheck check) =>
+        !check.IsAgentLease()
+        && Check(check.Node, CatalogCheck.NodeAlive) is { Status: CheckStatus.Passing } lease
+        && lease.IsAgentLease()
+            ? lease
+            : null;
 
     /// <summary>Generates an unused lease ID deterministically.</summary>
     public long NewLease()

@@ -200,7 +200,8 @@ public enum CheckStatus : byte
 /// <param name="Definition">The probe definition as JSON. It is opaque to the state machine.</param>
 /// <param name="Ttl">The time without updates after which the check becomes critical, or zero to disable.</param>
 /// <param name="DeregisterAfter">
-/// The time in critical status after which the service is deregistered, or zero to disable.
+/// The time in critical status after which the service is deregistered, or zero to disable. An agent's lease
+/// deregisters its node.
 /// </param>
 public sealed record CatalogCheck(
     string Node,
@@ -224,6 +225,16 @@ public sealed record CatalogCheck(
     public const string NodeMaintenance = "_node_maintenance";
 
     internal override string NodeName => Node;
+
+    /// <summary>Returns the output of a check whose TTL has run out.</summary>
+    /// <param name="lastOutput">The output until then.</param>
+    public static string DescribeExpiry(string lastOutput) =>
+        string.IsNullOrEmpty(lastOutput)
+            ? "TTL expired"
+            : $"TTL expired (last output before timeout follows): {lastOutput}";
+
+    /// <summary>Returns whether the check is the lease of its node's agent. Only that has a TTL and no kind.</summary>
+    public bool IsAgentLease() => this is { Id: NodeAlive, ServiceId: "", Kind: CheckKind.None, Ttl.Ticks: > 0 };
 
     internal static CatalogCheck Read(ref ByteReader reader) =>
         new(

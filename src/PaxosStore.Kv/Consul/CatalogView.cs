@@ -92,6 +92,9 @@ public sealed class CatalogView(KvView view)
         }
     }
 
+    /// <summary>Returns the form in which the catalog compares and sorts a name or an ID.</summary>
+    public static string Fold(string name) => CatalogKeys.Fold(name);
+
     /// <summary>Returns the shortest session TTL: the member's, or a shorter one of a migrated Consul.</summary>
     public TimeSpan GetMinSessionTtl(TimeSpan configured) =>
         view.Find(CatalogKeys.Of(CatalogKeys.MinSessionTtl)) is { } record
@@ -199,6 +202,9 @@ public sealed class CatalogView(KvView view)
     /// <summary>A node, or null.</summary>
     public Recorded<CatalogNode>? Node(string name) => Find(CatalogKeys.Of(CatalogKeys.Nodes, name), CatalogNode.Read);
 
+    /// <summary>Returns whether a node has the ID.</summary>
+    public bool HasNodeWithId(string id) => view.Under(CatalogKeys.Of(CatalogKeys.NodeIds, id)).Count > 0;
+
     /// <summary>A service on a node, or null.</summary>
     public Recorded<CatalogService>? Service(string node, string id) =>
         Find(CatalogKeys.Of(CatalogKeys.Services, node, id), CatalogService.Read);
@@ -234,9 +240,10 @@ public sealed class CatalogView(KvView view)
     public IEnumerable<Recorded<PreparedQuery>> QueriesWhere(Func<PreparedQuery, bool> selects) =>
         Where(CatalogKeys.Of(CatalogKeys.Queries), PreparedQuery.Read, selects);
 
-    /// <summary>Enumerates all services for a reader that keeps only what it passes to <see cref="Keep"/>.</summary>
-    public IEnumerable<Recorded<CatalogService>> ScanServices() =>
-        view.Under(CatalogKeys.Of(CatalogKeys.Services))
+    /// <summary>Enumerates services for a reader that keeps only what it passes to <see cref="Keep"/>.</summary>
+    /// <param name="node">The node whose services are wanted, or null for all nodes.</param>
+    public IEnumerable<Recorded<CatalogService>> ScanServices(string? node = null) =>
+        view.Under(node is null ? CatalogKeys.Of(CatalogKeys.Services) : CatalogKeys.Of(CatalogKeys.Services, node))
             .Select(version => Of(version, CatalogService.Read, keeps: static _ => false, out _));
 
     /// <summary>Charges a string that a reader keeps of a scanned record, with its entry in a set.</summary>

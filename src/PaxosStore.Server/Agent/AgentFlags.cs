@@ -41,6 +41,7 @@ internal static class AgentFlags
             HttpEndPoint = new IPEndPoint(client, values.Get<int>("http-port")),
             DnsEndPoint = dnsPort == 0 ? null : new IPEndPoint(client, dnsPort),
             ServerDnsPort = values.Get<int>("server-dns-port"),
+            DataDirectory = values.Get<string>("data-dir") is { Length: > 0 } data ? data : null,
             ConfigDirectory = values.Get<string>("config-dir") is { Length: > 0 } directory ? directory : null,
             EnableLocalScriptChecks = values.Get<bool>("enable-local-script-checks"),
             Token = ConsulOptions.ReadToken(values, "token-file"),

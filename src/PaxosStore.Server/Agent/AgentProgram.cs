@@ -17,7 +17,7 @@ internal static class AgentProgram
     private const string Introduction = """
         Usage: paxosstore agent --servers URLS [--flag value | --flag=value]...
 
-        Runs a stateless Consul agent on an application's host (preview). More: docs/use/consul-agent.md
+        Runs a Consul agent on an application's host (preview). More: docs/use/consul-agent.md
 
 
         """;
@@ -83,7 +83,7 @@ internal static class AgentProgram
         using var reload = PosixSignalRegistration.Create(PosixSignal.SIGHUP, signal =>
         {
             signal.Cancel = true;
-            ConsulAgent.RequestReload(app.Services);
+            ConsulAgent.Reload(app.Services);
         });
         try
         {

@@ -107,6 +107,45 @@ public class ClientNodeTests : ConsulTestBase
     }
 
     [Fact]
+    public async Task Without_a_leader_questions_about_the_own_node_get_the_last_known_state()
+    {
+        await A.OkAsync(Register + """{"Name":"web","Check":{"TTL":"1h","Status":"passing"}}""");
+        Host.Store.Outage = Outage.Partitioned;
+
+        string[] questions =
+        [
+            "agent/health/service/name/web",
+            "agent/services",
+            "agent/checks",
+            "agent/service/web",
+            "health/service/web?cached",
+        ];
+        foreach (var question in questions)
+        {
+            Assert.Contains("web", (await A.OkAsync("GET " + question)).Body, StringComparison.Ordinal);
+        }
+
+        await A.FailsAsync("GET kv/a?cached", 500, "No cluster leader");
+        await A.FailsAsync("PUT agent/service/deregister/web", 500, "No cluster leader");
+    }
+
+    [Fact]
+    public async Task An_event_reaches_the_nodes_that_have_an_instance_with_both_its_service_and_its_tag()
+    {
+        await A.OkAsync(Register + """{"Name":"web","ID":"1","Tags":["blue"]}""");
+        await A.OkAsync(Register + """{"Name":"web","ID":"2","Tags":["green"]}""");
+        await A.OkAsync(Register + """{"Name":"db"}""");
+        string[] events = ["a?service=web&tag=green", "b?service=db&tag=green", "c?service=db", "d?service=db&tag=.*"];
+        foreach (var fired in events)
+        {
+            await B.OkAsync("PUT event/fire/" + fired);
+        }
+
+        Assert.Equal(["a", "c"], (await A.OkAsync("GET event/list")).Column("Name"));
+        Assert.Empty((await B.OkAsync("GET event/list")).Column("Name"));
+    }
+
+    [Fact]
     public async Task An_external_node_has_no_serf_check()
     {
         await Client.OkAsync("""PUT catalog/register {"Node":"ext","Address":"10.0.0.9"}""");

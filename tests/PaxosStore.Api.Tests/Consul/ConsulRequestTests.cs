@@ -8,6 +8,22 @@ namespace PaxosStore.Api.Tests.Consul;
 /// </summary>
 public class ConsulRequestTests : ConsulTestBase
 {
+    [Theory]
+    [InlineData("foo")]
+    [InlineData("aaaaaaaa-dead-beef-0000-000000000001")]
+    public async Task A_session_that_the_store_never_issued_holds_no_key(string session)
+    {
+        await Client.OkAsync("PUT kv/k 1");
+
+        Assert.Equal("false", (await Client.OkAsync($"PUT kv/k?release={session} 2")).Body);
+        await Client.FailsAsync(Transaction("unlock"), 409, "lock isn't held");
+        await Client.FailsAsync(Transaction("check-session"), 409, session);
+        await Client.OkAsync(Transaction("set"));
+
+        string Transaction(string verb) =>
+            $$$"""PUT txn [{"KV":{"Verb":"{{{verb}}}","Key":"k","Session":"{{{session}}}"}}]""";
+    }
+
     [Fact]
     public async Task Patterns_that_would_exhaust_the_stack_or_the_memory_are_rejected()
     {

@@ -4,6 +4,8 @@ using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Restore;
+using PaxosStore.Kv.Snapshot;
 using PaxosStore.Kv.Users;
 using PaxosStore.Kv.Watch;
 using Texts = System.Collections.Immutable.ImmutableSortedDictionary<string, string>;
@@ -13,6 +15,13 @@ namespace PaxosStore.Kv.Tests;
 /// <summary>Tests Consul nodes, services, checks, sessions and locks.</summary>
 public class CatalogTests
 {
+    private static readonly CatalogCheck AgentLease = new("n1", CatalogCheck.NodeAlive, "")
+    {
+        Status = CheckStatus.Passing,
+        Ttl = TimeSpan.FromSeconds(12),
+        DeregisterAfter = TimeSpan.FromSeconds(100),
+    };
+
     private readonly StateMachineHarness _machine = new();
 
     private CatalogView Catalog => new(_machine.View);
@@ -239,6 +248,75 @@ public class CatalogTests
         Assert.IsType<RefusedResult>(
             _machine.Run(new WriteCommand(new PutOp(Bytes.Of("a"), default) { Lease = session }))
         );
+    }
+
+    [Fact]
+    public void A_node_leaves_when_its_agent_has_been_dead_for_the_set_time()
+    {
+        Register("n1", "web", AgentLease);
+        _machine.Tick(12);
+        _machine.Tick(99);
+
+        // An agent that returns gets the whole time again.
+        _machine.Run(new CheckStatusCommand("n1", AgentLease.Id, CheckStatus.Passing, "", 0));
+        _machine.Tick(12);
+        _machine.Tick(99);
+        Assert.NotNull(Catalog.Node("n1"));
+        Assert.Equal(Bytes.Digest(_machine.View), Bytes.Digest(Bytes.Restore(Bytes.Snapshot(_machine.View)).View));
+
+        _machine.Tick(1);
+        Assert.Null(Catalog.Node("n1"));
+        Assert.Empty(Catalog.Instances("web"));
+        Assert.Empty(_machine.View.Leases);
+    }
+
+    [Fact]
+    public void A_restored_store_gives_a_dead_agent_the_whole_time_again()
+    {
+        Register("n1", "web", AgentLease);
+        _machine.Tick(12);
+        _machine.Tick(99);
+
+        using var backup = new KvSnapshotReader();
+        backup.Add([.. KvSnapshot.Write(_machine.View).SelectMany(chunk => chunk.ToArray())]);
+        var restored = backup.Complete(RestoreOptions.ForRunningCluster).View;
+        var image = new RestoreImage(restored, id: 1, isMigration: false);
+        _machine.Run(
+            new SequenceCommand([new RestoreBeginCommand(image.Offer), .. image.Pieces(), new RestoreCommitCommand(1)])
+        );
+        Assert.Equal(1UL, _machine.View.Cluster.RestoreId);
+
+        _machine.Tick(99);
+        Assert.NotNull(Catalog.Node("n1"));
+        _machine.Tick(1);
+        Assert.Null(Catalog.Node("n1"));
+    }
+
+    [Fact]
+    public void A_frozen_store_removes_no_node_whose_agent_it_could_not_hear()
+    {
+        Register("n1", "web", AgentLease);
+        _machine.Tick(12);
+        _machine.Run(new AlarmCommand(true, 1, AlarmKind.Corrupt));
+        _machine.Tick(1_000_000);
+        _machine.Run(new AlarmCommand(false, 1, AlarmKind.Corrupt));
+
+        _machine.Tick(1);
+        Assert.NotNull(Catalog.Node("n1"));
+        _machine.Tick(100);
+        Assert.Null(Catalog.Node("n1"));
+    }
+
+    [Fact]
+    public void The_store_runs_the_timers_of_a_node_only_after_its_agent_has_died()
+    {
+        Register("n1", "web", AgentLease);
+        Register("n1", "web", Check("n1", "web", CheckStatus.Passing) with { Ttl = TimeSpan.FromSeconds(1) });
+        _machine.Tick(11);
+        Assert.Equal(CheckStatus.Passing, Catalog.Check("n1", "service:web")!.Record.Status);
+
+        _machine.Tick(12);
+        Assert.Equal(CheckStatus.Critical, Catalog.Check("n1", "service:web")!.Record.Status);
     }
 
     // Regression tests for bugs that the simulator found.

@@ -10,6 +10,7 @@ using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Users;
 using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Api.Tests.Consul.Agent;
 
@@ -42,15 +43,107 @@ public sealed class AgentAccessTests : AgentTestBase
             "PUT kv/a 1",
             "PUT session/create",
             "PUT agent/reload",
-            "PUT agent/check/deregister/serfHealth",
-            """PUT internal/agent/sync {"Version":"","Results":[]}""",
-            """PUT internal/agent/manifest {"Services":[],"Checks":[]}""",
+            "PUT agent/leave",
+            "PUT agent/maintenance?enable=true",
+            "PUT internal/agent/sync {}",
+            """PUT internal/agent/register {"Service":{"Service":"db"},"Checks":[],"ReplacesChecks":false}""",
         ];
         foreach (var request in denied)
         {
             await agent.FailsAsync(request, 403, "Permission denied");
             await agent.WithToken(web).FailsAsync(request, 403, "Permission denied");
         }
+
+        await agent
+            .WithToken(web)
+            .FailsAsync(
+                Register + """{"Name":"web","Check":{"CheckID":"SERFHEALTH","TTL":"1h"}}""",
+                400,
+                "belongs to the agent"
+            );
+    }
+
+    [Fact]
+    [Trait("Suite", "Long")]
+    public async Task Without_servers_a_token_has_its_last_known_rights_and_any_other_is_refused()
+    {
+        await EnableAclsAsync();
+        var (web, db, stranger) = (
+            await CreateTokenAsync("service", "web"),
+            await CreateTokenAsync("service", "db"),
+            await CreateTokenAsync("service", "w")
+        );
+        using var link = new FaultyLink(Host.Address);
+        var agent = await StartAgentAsync(RealConsul.ManagementToken, [link.Url]);
+        await agent.WithToken(web).OkAsync(Register + """{"Name":"web","Check":{"TTL":"1h"}}""");
+        await agent.WithToken(db).OkAsync(Register + """{"Name":"db"}""");
+
+        // The holder of the revoked token does not call again before the outage.
+        await DeleteTokenAsync(db);
+        await SyncAsync();
+        link.IsCut = true;
+        await StopAgentAsync();
+        agent = await StartAgentAsync(RealConsul.ManagementToken, [link.Url], waits: false);
+
+        await Task.WhenAll(
+            agent.WithToken(db).FailsAsync("GET agent/services", 403, "does not know"),
+            agent.WithToken(stranger).FailsAsync("GET agent/services", 403, "does not know"),
+            agent.WithHeader("Authorization", "Basic YTpi").FailsAsync("GET agent/services", 403, "does not know")
+        );
+        Assert.Equal("{}", (await agent.OkAsync("GET agent/services")).Body);
+        Assert.Equal("{}", (await agent.OkAsync("GET agent/checks")).Body);
+        await agent.FailsAsync("PUT agent/check/pass/service:web", 403, "service:write");
+        var known = agent.WithToken(web);
+        await known.OkAsync("PUT agent/check/pass/service:web");
+        await known.OkAsync("GET agent/health/service/name/web");
+        Assert.Equal("web", Assert.Single((await known.OkAsync("GET agent/services")).Json.AsObject()).Key);
+        await known.FailsAsync("GET agent/service/db", 403, "service:read");
+        await known.FailsAsync("PUT agent/service/deregister/db", 403, "service:write");
+        await known.FailsAsync(Register + """{"Name":"web","ID":"db"}""", 403, "service:write");
+        await known.FailsAsync(Register + """{"Name":"web2"}""", 403, "service:write");
+        await known.FailsAsync("PUT agent/maintenance?enable=true", 403, "node:write");
+
+        await DeleteTokenAsync(web);
+        link.IsCut = false;
+        await SyncAsync();
+        await known.FailsAsync("GET agent/services", 403, "");
+        await StopAgentAsync();
+        Assert.DoesNotContain(
+            web,
+            await File.ReadAllTextAsync(Path.Combine(Data, "rights.json")),
+            StringComparison.Ordinal
+        );
+        foreach (var file in Directory.GetFiles(Data))
+        {
+            Assert.True(
+                OperatingSystem.IsWindows()
+                    || File.GetUnixFileMode(file) == (UnixFileMode.UserRead | UnixFileMode.UserWrite),
+                file
+            );
+        }
+    }
+
+    [Fact]
+    [Trait("Suite", "Long")]
+    public async Task A_repair_has_the_rights_of_the_registering_token_and_never_those_of_the_agent()
+    {
+        await EnableAclsAsync();
+        var (web, db) = (await CreateTokenAsync("service", "web"), await CreateTokenAsync("service", "db"));
+        await Root.OkAsync(
+            """PUT catalog/register {"Node":"app","Address":"127.0.1.1","Service":{"Service":"adopted"}}"""
+        );
+        var agent = await StartAgentAsync(RealConsul.ManagementToken);
+        await agent.WithToken(db).OkAsync(Register + """{"Name":"db"}""");
+        await agent.WithToken(web).OkAsync(Register + """{"Name":"web"}""");
+        await StopAgentAsync();
+        await DeleteTokenAsync(db);
+        await Root.OkAsync("PUT agent/force-leave/app");
+
+        agent = await StartAgentAsync(RealConsul.ManagementToken);
+
+        Assert.Equal("web", Assert.Single(new CatalogView(Host.Store.View).ServicesOf("app")).Record.Id);
+        var kept = await agent.WithToken(RealConsul.ManagementToken).OkAsync("GET agent/services");
+        Assert.Equal(["adopted", "db", "web"], kept.Json.AsObject().Select(service => service.Key));
     }
 
     [Fact]
@@ -166,6 +259,9 @@ public sealed class AgentAccessTests : AgentTestBase
         var token = await Root.OkAsync($$"""PUT acl/token {"Policies":[{"Name":"{{name}}"}]}""");
         return (string)token.Json["SecretID"]!;
     }
+
+    private async Task DeleteTokenAsync(string secret) =>
+        await Root.OkAsync($"DELETE acl/token/{new CatalogView(Host.Store.View).TokenOf(secret)!.Record.Accessor}");
 
     private async Task EnableAclsAsync()
     {

@@ -1,3 +1,4 @@
+using System.Text.Json.Nodes;
 using PaxosStore.Api.Consul.Agent;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
@@ -35,7 +36,8 @@ public sealed class AgentFileTests : AgentTestBase
         Assert.Equal(["app"], (await agent.OkAsync("GET session/list")).Column("Node"));
 
         await Server.OkAsync("PUT agent/force-leave/app");
-        await UntilAsync(agent, "agent/services", "new");
+        await UntilAsync(Server, "catalog/node/app", "\"new\"");
+        Assert.Equal("api new", await ListAsync("services"));
 
         using var backup = new KvSnapshotReader();
         backup.Add([.. KvSnapshot.Write(Host.Store.View).SelectMany(chunk => chunk.ToArray())]);
@@ -45,10 +47,18 @@ public sealed class AgentFileTests : AgentTestBase
         KvCommand[] restore = [new RestoreBeginCommand(image.Offer), .. image.Pieces(), new RestoreCommitCommand(1)];
         await Host.Store.ExecuteAsync(new SequenceCommand([.. restore]), default);
         Assert.Equal(1UL, Host.Store.View.Cluster.RestoreId);
-        await UntilAsync(agent, "agent/services", "later");
+        await UntilAsync(Server, "catalog/node/app", "later");
+        Assert.Equal("api later", await ListAsync("services"));
 
-        async Task<string> ListAsync(string kind) =>
-            string.Join(' ', (await agent.OkAsync("GET agent/" + kind)).Json.AsObject().Select(item => item.Key));
+        // Returns the IDs that the agent lists, after checking that the catalog has the same services.
+        async Task<string> ListAsync(string kind)
+        {
+            var stored = (await Server.OkAsync("GET catalog/node/app")).Json["Services"]!;
+            Assert.Equal(Join((await agent.OkAsync("GET agent/services")).Json), Join(stored));
+            return Join((await agent.OkAsync("GET agent/" + kind)).Json);
+        }
+
+        static string Join(JsonNode map) => string.Join(' ', map.AsObject().Select(item => item.Key));
     }
 
     [Fact]
@@ -89,6 +99,7 @@ public sealed class AgentFileTests : AgentTestBase
     [InlineData("""check { name = "a", docker_container_id = "x", interval = "1s" }""", "no Docker")]
     [InlineData("""check { name = "serfHealth", ttl = "1s" }""", "in use")]
     [InlineData("\nnotes = <<EOF", "line 2: unexpected <; write a heredoc")]
+    [InlineData("""node_meta { "a b" = "c" }""", "invalid characters")]
     [InlineData("service = 1", "must be a block")]
     [InlineData("a = [[[[[[[[[[[[[[[[[[[[", "nesting")]
     public void An_invalid_file_is_rejected_with_its_name_and_the_reason(string text, string reason)

@@ -103,26 +103,4 @@ public sealed class AgentForwardingTests : AgentTestBase
         await Task.WhenAll(write, read);
         await agent.FailsAsync("GET kv/a", 404, "");
     }
-
-    [Fact]
-    [Trait("Suite", "Long")]
-    public async Task A_ttl_update_that_its_client_gave_up_on_arrives_after_the_outage()
-    {
-        using var link = new FaultyLink(Host.Address);
-        var agent = await StartAgentAsync(servers: [link.Url]);
-        await agent.OkAsync("""PUT agent/check/register {"Name":"beat","TTL":"1h"}""");
-
-        link.IsCut = true;
-        using var client = new HttpClient();
-        var update = client.PutAsync(
-            new Uri($"http://{Options.HttpEndPoint}/v1/agent/check/pass/beat?note=late"),
-            null
-        );
-        await Poll.UntilAsync("the update is lost", () => link.HasDropped("note=late"));
-        client.CancelPendingRequests();
-        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => update);
-        link.IsCut = false;
-
-        await UntilAsync(Server, "health/state/passing", "late");
-    }
 }

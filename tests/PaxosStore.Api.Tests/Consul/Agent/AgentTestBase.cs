@@ -21,6 +21,10 @@ public abstract class AgentTestBase : IAsyncLifetime
 
     internal string Files { get; } = Directory.CreateTempSubdirectory("consul.d-").FullName;
 
+    internal string Data => Path.Combine(Files, "data");
+
+    internal bool IsStopping => _agent!.Lifetime.ApplicationStopping.IsCancellationRequested;
+
     internal AgentOptions Options => _agent!.Services.GetRequiredService<AgentOptions>();
 
     internal Uri SelectedServer => _agent!.Services.GetRequiredService<ServerSelector>().Current.Url;
@@ -38,7 +42,9 @@ public abstract class AgentTestBase : IAsyncLifetime
         string token = "",
         Uri[]? servers = null,
         bool runsScripts = false,
-        string defaultToken = ""
+        string defaultToken = "",
+        bool keepsData = true,
+        bool waits = true
     )
     {
         var options = new AgentOptions("app", IPAddress.Parse("127.0.1.1"), servers ?? [Host.Address])
@@ -46,16 +52,30 @@ public abstract class AgentTestBase : IAsyncLifetime
             HttpEndPoint = new IPEndPoint(IPAddress.Loopback, FreePorts.One()),
             DnsEndPoint = new IPEndPoint(IPAddress.Loopback, FreePorts.One()),
             ServerDnsPort = Host.DnsEndPoint.Port,
+            DataDirectory = keepsData ? Data : null,
             ConfigDirectory = Files,
             EnableLocalScriptChecks = runsScripts,
             Token = token,
             DefaultToken = defaultToken,
         };
-        _agent = ConsulAgent.Build(WebApplication.CreateEmptyBuilder(new WebApplicationOptions()), options);
+        _agent = Build(options);
         await _agent.StartAsync();
-        await UntilAsync(Server.WithToken(token), "agent/members", "\"app\"");
+        if (waits)
+        {
+            await SyncAsync();
+        }
+
         return new ConsulClient(new Uri($"http://{options.HttpEndPoint}"));
     }
+
+    /// <summary>Completes after a whole sync of the agent.</summary>
+    internal Task SyncAsync() =>
+        Poll.UntilAsync("the agent is in sync", async () =>
+            await _agent!.Services.GetRequiredService<SyncLoop>().RequestAsync() is null
+        );
+
+    internal static WebApplication Build(AgentOptions options) =>
+        ConsulAgent.Build(WebApplication.CreateEmptyBuilder(new WebApplicationOptions()), options);
 
     /// <summary>Replaces the server with an empty one that has other options.</summary>
     internal async Task ConfigureAsync(Func<ConsulOptions, ConsulOptions> configure)

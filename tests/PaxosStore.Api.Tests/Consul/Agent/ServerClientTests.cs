@@ -25,7 +25,7 @@ public sealed class ServerClientTests
     {
         using var time = new SkippingTime();
         using var servers = new ServerSelector(CreateOptions("http"), time, _log);
-        using var client = new HttpClient(new ServerClient(CreateOptions("http"), servers, time));
+        using var client = new HttpClient(new ServerClient(CreateOptions("http"), servers, new BodyBudget(), time));
         using var listener = new TcpListener(IPAddress.Loopback, _port);
         using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(30));
         listener.Start();
@@ -76,7 +76,7 @@ public sealed class ServerClientTests
             }
         );
         using var servers = new ServerSelector(CreateOptions("http"), time, _log);
-        using var client = new ServerClient(CreateOptions("http"), servers, time);
+        using var client = new ServerClient(CreateOptions("http"), servers, new BodyBudget(), time);
 
         await Assert.ThrowsAsync<HttpRequestException>(() => client.PutAsync("/v1/agent/x", [1], null, default));
 
@@ -115,7 +115,7 @@ public sealed class ServerClientTests
         await servers.StartAsync(default);
         await Poll.UntilAsync("a ping gives advice", () => servers.GetAdvice(servers.Current.Url).Length > 0);
         using var time = new SkippingTime { Step = TimeSpan.FromSeconds(0.9) };
-        using var client = new ServerClient(options, servers, time);
+        using var client = new ServerClient(options, servers, new BodyBudget(), time);
         var failure = await Assert.ThrowsAsync<HttpRequestException>(() =>
             client.PutAsync("/v1/kv/k", [1], null, default)
         );

@@ -1,0 +1,157 @@
+using System.Text.Json;
+using PaxosStore.Api.Consul.AgentSupport;
+using PaxosStore.Api.Consul.Model;
+using PaxosStore.Kv.Consul;
+
+namespace PaxosStore.Api.Consul.Agent;
+
+/// <summary>A request that changes the entries of the agent's node.</summary>
+/// <param name="Subject">Names the entry in messages.</param>
+/// <param name="Path">The route.</param>
+/// <param name="Body">The body.</param>
+/// <param name="By">Whose credentials the request has, or null for the agent's own.</param>
+internal sealed record CatalogWrite(string Subject, string Path, byte[] Body, Registrant? By)
+{
+    internal bool IsRegistration => Path == AgentProtocol.RegisterPath;
+
+    /// <summary>Leaves out the outputs, which could make the request too large. The next sync reports them.</summary>
+    internal static CatalogWrite Register(EntryRegistration registration, Registrant by)
+    {
+        var subject = registration.Service is { } service
+            ? $"service \"{service.Id}\""
+            : $"check \"{registration.Checks[0].Id}\"";
+        var sent = registration with { Checks = [.. registration.Checks.Select(check => check with { Output = "" })] };
+        return new CatalogWrite(
+            by.File.Length > 0 ? $"{subject} in {by.File}" : subject,
+            AgentProtocol.RegisterPath,
+            JsonSerializer.SerializeToUtf8Bytes(sent, AgentJson.Default.EntryRegistration),
+            by
+        );
+    }
+
+    /// <summary>Removes a service or a check. Without either ID, it removes the whole node.</summary>
+    internal static CatalogWrite Deregister(string node, string serviceId, string checkId, Registrant? by)
+    {
+        var body = new CatalogDeregistration
+        {
+            Node = node,
+            ServiceID = serviceId,
+            CheckID = checkId,
+        };
+        var subject = $"the removal of \"{serviceId}{checkId}\"";
+        return new CatalogWrite(subject, "/v1/catalog/deregister", ConsulJson.Serialize(body), by);
+    }
+}
+
+/// <summary>Finds what the catalog needs to become equal to the host's state. It does no I/O.</summary>
+internal sealed class CatalogDifference(string node, HostState host, NodeEntries entries)
+{
+    // Keeps a sync request below the servers' limit even if JSON escapes every character.
+    private const int MaxReportLength = 48 * 1024;
+    private const int ResultOverhead = 128;
+
+    private readonly Dictionary<string, CatalogService> _services = entries.Services.ToDictionary(service =>
+        HostState.KeyOf(service.Id)
+    );
+    private readonly Dictionary<string, StoredCheck> _checks = entries.Checks.ToDictionary(check =>
+        HostState.KeyOf(check.Record.Id)
+    );
+
+    /// <summary>Gets the removals, which use the agent's token, and then the registrations.</summary>
+    internal IEnumerable<CatalogWrite> Repairs => FindRemovals().Concat(FindRegistrations());
+
+    /// <summary>Returns the results that the store lacks. Those that do not fit wait for the next call.</summary>
+    /// <param name="includesOutputs">
+    /// Whether to report a probe whose output alone has changed. That wakes every watcher of the service.
+    /// </param>
+    internal IEnumerable<CheckState> FindResults(bool includesOutputs)
+    {
+        var length = 0;
+        var known = host.Checks.Values.Select(check => (Own: check.Record, Stored: FindEqual(check.Record)));
+        foreach (var (own, stored) in known.OrderBy(check => check.Own.Status == check.Stored?.Record.Status))
+        {
+            if (stored is null || AgentLease.NeedsCatalog(own) || length >= MaxReportLength)
+            {
+                continue;
+            }
+
+            var output = own.Output[..Math.Min(own.Output.Length, AgentProtocol.MaxOutputLength)];
+            var isOutputDue = includesOutputs || own.Kind == CheckKind.Ttl || stored.Record.Output.Length == 0;
+            if (own.Status != stored.Record.Status || (isOutputDue && output != stored.Record.Output))
+            {
+                length += ResultOverhead + own.Id.Length + output.Length;
+                yield return new CheckState(own.Id, stored.Revision, own.Status, output);
+            }
+        }
+    }
+
+    /// <summary>
+    /// An ID that now belongs to another service counts as gone. To replace such an entry, the new registration's token
+    /// would need the rights for the old service too.
+    /// </summary>
+    private IEnumerable<CatalogWrite> FindRemovals()
+    {
+        var services = entries.Services.Where(stored =>
+            host.FindService(stored.Id) is not { } own || !AreSame(own.Record.Name, stored.Name)
+        );
+        var gone = services.Select(service => HostState.KeyOf(service.Id)).ToHashSet();
+        var checks = entries
+            .Checks.Select(check => check.Record)
+            .Where(stored => !gone.Contains(HostState.KeyOf(stored.ServiceId)))
+            .Where(stored =>
+                host.FindCheck(stored.Id) is not { } own || !AreSame(own.Record.ServiceId, stored.ServiceId)
+            );
+        return gone.Select(id => CatalogWrite.Deregister(node, id, checkId: "", by: null))
+            .Concat(checks.Select(check => CatalogWrite.Deregister(node, serviceId: "", check.Id, by: null)));
+    }
+
+    /// <summary>
+    /// The node's checks come first, and a service goes together with the checks of the same registrant. The service
+    /// would otherwise count as healthy until its failing check arrives.
+    /// </summary>
+    private IEnumerable<CatalogWrite> FindRegistrations()
+    {
+        var checksByService = host.Checks.Values.ToLookup(check => HostState.KeyOf(check.Record.ServiceId));
+        var writes = Register(checksByService[""]).ToList();
+        foreach (var (key, (service, by)) in host.Services)
+        {
+            var checks = checksByService[key];
+            if (!_services.TryGetValue(key, out var stored) || !AreEqual(service, stored))
+            {
+                CatalogCheck[] own = [.. checks.Where(check => check.By == by).Select(check => check.Record)];
+                writes.Add(CatalogWrite.Register(new EntryRegistration(service, own, ReplacesChecks: false), by));
+                checks = checks.Where(check => check.By != by);
+            }
+
+            writes.AddRange(Register(checks));
+        }
+
+        return writes;
+
+        IEnumerable<CatalogWrite> Register(IEnumerable<HostCheck> checks) =>
+            from check in checks
+            where FindEqual(check.Record) is null
+            select CatalogWrite.Register(new EntryRegistration(null, [check.Record], ReplacesChecks: false), check.By);
+    }
+
+    /// <summary>Returns the stored check if it differs from this one at most in its result.</summary>
+    private StoredCheck? FindEqual(CatalogCheck check)
+    {
+        var stored = _checks.GetValueOrDefault(HostState.KeyOf(check.Id));
+        return stored is not null && Define(stored.Record) == Define(check) ? stored : null;
+
+        static CatalogCheck Define(CatalogCheck check) =>
+            check with
+            {
+                Node = "",
+                ServiceName = "",
+                Status = default,
+                Output = "",
+            };
+    }
+
+    private static bool AreSame(string name, string other) => HostState.KeyOf(name) == HostState.KeyOf(other);
+
+    private static bool AreEqual(CatalogService service, CatalogService other) =>
+        ServiceConverter.Format(service).SequenceEqual(ServiceConverter.Format(other));
+}

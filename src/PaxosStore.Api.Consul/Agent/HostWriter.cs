@@ -1,0 +1,42 @@
+namespace PaxosStore.Api.Consul.Agent;
+
+/// <summary>Applies a program's change to the catalog, if a server answers, and then to the host's state.</summary>
+internal sealed class HostWriter(HostStore host, ServerClient client, SyncLoop sync, TimeProvider time)
+{
+    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
+
+    /// <summary>
+    /// Makes a change. If the servers refuse it, the program gets their error and nothing changes. If no server
+    /// answers, the change takes effect on this host, and a later sync writes it to the catalog.
+    /// </summary>
+    /// <param name="write">The change in the catalog.</param>
+    /// <param name="change">Checks the caller's rights, and returns the next state. It may run more than once.</param>
+    /// <param name="aborted">Signals that the program has left.</param>
+    /// <exception cref="ConsulException">The agent or a server has refused the change.</exception>
+    internal async Task WriteAsync(CatalogWrite write, Func<HostState, HostState> change, CancellationToken aborted)
+    {
+        await host.CatalogTurn.WaitAsync(aborted);
+        try
+        {
+            var before = host.Current;
+            if (!ReferenceEquals(change(before), before))
+            {
+                await client.TryPutAsync(write.Path, write.Body, write.By, client.Shorten(Patience), aborted);
+                host.Commit(change, mayGrow: write.IsRegistration);
+            }
+        }
+        finally
+        {
+            host.CatalogTurn.Release();
+        }
+    }
+
+    /// <summary>Waits for a sync, so that the program finds its change in the catalog, unless no server answers.</summary>
+    internal async Task FlushAsync(CancellationToken aborted)
+    {
+        Task synced = sync.RequestAsync();
+        await synced
+            .WaitAsync(client.Shorten(Patience), time, aborted)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+}

@@ -1,0 +1,208 @@
+using System.Text.Json;
+using Microsoft.AspNetCore.Http;
+using Microsoft.Extensions.Logging;
+using PaxosStore.Api.Consul.AgentSupport;
+using PaxosStore.Api.Consul.Model;
+using PaxosStore.Kv.Consul;
+
+namespace PaxosStore.Api.Consul.Agent;
+
+/// <summary>
+/// Finds the rights of the agent's callers. It asks a server for each request, and uses the last answer for the same
+/// token only if no server answers.
+/// </summary>
+/// <remarks>
+/// Each sync also refreshes all known tokens. Otherwise the holder of a revoked token could keep quiet until the next
+/// outage, and would then have its old rights.
+/// </remarks>
+internal sealed class KnownRights
+{
+    private const string FileName = "rights.json";
+
+    // A load balancer gives a health check two seconds by default.
+    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(1);
+
+    // Long enough for an election, because clients do not repeat a request that was refused.
+    private static readonly TimeSpan PatienceForStrangers = TimeSpan.FromSeconds(5);
+
+    private readonly Lock _gate = new();
+    private readonly ServerClient _client;
+    private readonly AgentDirectory _directory;
+    private readonly AgentOptions _options;
+    private readonly TimeProvider _time;
+    private readonly ILogger _logger;
+    private readonly LogThrottle _logThrottle;
+
+    // By digest, with the most recently used token last.
+    private readonly OrderedDictionary<string, TokenRights> _tokens;
+    private bool _isOpen;
+    private byte[] _saved = [];
+
+    /// <exception cref="IOException">The saved rights are unreadable.</exception>
+    public KnownRights(
+        ServerClient client,
+        AgentDirectory directory,
+        AgentOptions options,
+        TimeProvider time,
+        ILogger<KnownRights> logger
+    )
+    {
+        _client = client;
+        _directory = directory;
+        _options = options;
+        _time = time;
+        _logger = logger;
+        _logThrottle = new LogThrottle(time);
+        var saved = directory.Read(FileName, SavedJson.Default.SavedRights);
+        _isOpen = saved?.IsOpen ?? false;
+        _tokens = new(saved?.Tokens ?? []);
+    }
+
+    /// <exception cref="ConsulException">The credentials are invalid, or the agent can't judge them.</exception>
+    internal async ValueTask<TokenRights> GetAsync(Registrant caller, CancellationToken aborted)
+    {
+        var digest = DigestOf(caller);
+        try
+        {
+            var patience = Find(digest) is null ? PatienceForStrangers : _client.Shorten(Patience);
+            var json = await _client.TryPutAsync(AgentProtocol.RightsPath, [], caller, patience, aborted);
+            if (json is not null)
+            {
+                var rights = JsonSerializer.Deserialize(json, AgentJson.Default.TokenRights)!;
+                Remember(isOpen: rights.Version == TokenRights.Open.Version, digest, rights);
+                return rights;
+            }
+        }
+        catch (ConsulException e) when (e.Status == StatusCodes.Status403Forbidden)
+        {
+            Remember(isOpen: false, digest, rights: null);
+            throw;
+        }
+        catch (Exception e) when (e is ConsulException or JsonException)
+        {
+            // An overloaded server, or a proxy in its place, has said nothing about the token.
+        }
+
+        return Find(digest)
+            ?? throw ConsulException.Forbidden(
+                $"{ConsulException.Denied}: the agent does not know these credentials, and no server can be asked"
+            );
+    }
+
+    /// <summary>Returns <see cref="SyncRequest.Tokens"/>. It always asks for the callers without credentials.</summary>
+    internal Dictionary<string, string> GetVersions()
+    {
+        lock (_gate)
+        {
+            var versions = _tokens.ToDictionary(token => token.Key, token => token.Value.Version);
+            versions.TryAdd(DigestOf(Registrant.Anybody)!, "");
+            return versions;
+        }
+    }
+
+    internal void Apply(SyncReply reply)
+    {
+        Remember(reply.IsOpen, digest: null, rights: null);
+        lock (_gate)
+        {
+            foreach (var (digest, rights) in reply.Rights)
+            {
+                Set(digest, rights);
+            }
+        }
+    }
+
+    /// <summary>Writes the rights to the disk if they have changed. Only <see cref="SyncLoop"/> calls it.</summary>
+    internal void Save()
+    {
+        var tokens = new Dictionary<string, TokenRights>();
+        bool isOpen;
+        lock (_gate)
+        {
+            // Without the versions and the order of use, the content changes only with the rights.
+            isOpen = _isOpen;
+            foreach (var (digest, rights) in _tokens.OrderBy(token => token.Key, StringComparer.Ordinal))
+            {
+                tokens.Add(digest, rights with { Version = "" });
+            }
+        }
+
+        var content = JsonSerializer.SerializeToUtf8Bytes(
+            new SavedRights(isOpen, tokens),
+            SavedJson.Default.SavedRights
+        );
+        try
+        {
+            if (!content.AsSpan().SequenceEqual(_saved))
+            {
+                _directory.Write(FileName, content);
+                _saved = content;
+            }
+        }
+        catch (Exception e) when (AgentDirectory.IsFailure(e))
+        {
+            if (_logThrottle.ShouldLog(FileName))
+            {
+                _logger.NotSaved(e.Message);
+            }
+        }
+    }
+
+    /// <summary>Returns null for a password, whose digest could be cracked, and which no sync can check.</summary>
+    private string? DigestOf(Registrant caller) =>
+        caller.Token.IfEmpty(caller.Login is null ? _options.DefaultToken : "") switch
+        {
+            "" => caller.Login is null ? "" : null,
+            TokenInfo.AnonymousSecret => AclToken.DigestOf(""),
+            var secret => AclToken.DigestOf(secret),
+        };
+
+    private TokenRights? Find(string? digest)
+    {
+        lock (_gate)
+        {
+            if (_isOpen)
+            {
+                return TokenRights.Open;
+            }
+
+            var rights = digest is null ? null : _tokens.GetValueOrDefault(digest);
+            var hasExpired =
+                rights is { ExpiresUnixMs: not 0 and var expiry }
+                && expiry <= _time.GetUtcNow().ToUnixTimeMilliseconds();
+            return hasExpired ? null : rights;
+        }
+    }
+
+    private void Remember(bool isOpen, string? digest, TokenRights? rights)
+    {
+        lock (_gate)
+        {
+            _isOpen = isOpen;
+            if (isOpen)
+            {
+                _tokens.Clear();
+            }
+            else if (digest is not null)
+            {
+                _tokens.Remove(digest);
+                Set(digest, rights);
+            }
+        }
+    }
+
+    private void Set(string digest, TokenRights? rights)
+    {
+        if (rights is not { IsLasting: true })
+        {
+            _tokens.Remove(digest);
+            return;
+        }
+
+        _tokens[digest] = rights;
+        if (_tokens.Count > AgentProtocol.MaxKnownTokens)
+        {
+            _tokens.RemoveAt(0);
+        }
+    }
+}

@@ -1,0 +1,145 @@
+using PaxosStore.Kv.Consul;
+using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
+
+namespace PaxosStore.Api.Tests.Consul.Agent;
+
+/// <summary>The agent is the source of truth for its host.</summary>
+[Trait("Suite", "Long")]
+public sealed class AgentHostTests : AgentTestBase
+{
+    private const string Web = """{"Name":"web","Meta":{"a":"b"},"Check":{"TTL":"1h","Status":"passing"}}""";
+
+    [Fact]
+    public async Task Without_servers_the_agent_serves_its_host_across_a_restart_and_then_updates_the_catalog()
+    {
+        using var link = new FaultyLink(Host.Address);
+        var agent = await StartAgentAsync(servers: [link.Url]);
+        await agent.OkAsync(Register + Web);
+        await agent.OkAsync(Register + """{"Name":"old"}""");
+        await agent.OkAsync(Register + """{"Name":"front","Check":{"AliasService":"web"}}""");
+        await UntilAsync(Server, "health/checks/front", "passing");
+        var described = (await agent.OkAsync("GET agent/service/web")).Body;
+
+        link.IsCut = true;
+        await agent.OkAsync("PUT agent/service/deregister/old");
+        await agent.OkAsync(Register + """{"Name":"new","Check":{"TTL":"100ms","Status":"passing"}}""");
+        await UntilAsync(agent, "agent/checks?filter=ServiceName+matches+n.w", "TTL expired");
+        await StopAgentAsync();
+        agent = await StartAgentAsync(servers: [link.Url], waits: false);
+
+        Assert.Equal(described, (await agent.OkAsync("GET agent/service/web")).Body);
+        await agent.OkAsync("GET agent/health/service/name/web");
+        await agent.FailsAsync("GET agent/health/service/name/new", 503, "critical");
+        await agent.FailsAsync("GET agent/service/old", 404, "unknown service");
+        await agent.OkAsync("PUT agent/check/warn/service:web?note=slow");
+        await UntilAsync(agent, "agent/checks", "Aliased check failing");
+        await agent.OkAsync("PUT agent/service/maintenance/new?enable=true");
+
+        link.IsCut = false;
+        await UntilAsync(Server, "health/state/warning", "slow");
+        await UntilAsync(Server, "health/checks/new", "Maintenance");
+        Assert.Equal("front new web", ListStoredServices());
+    }
+
+    [Fact]
+    public async Task The_agent_undoes_other_changes_of_its_node_except_for_overridden_tags()
+    {
+        var agent = await StartAgentAsync();
+        await agent.OkAsync(Register + """{"Name":"web","Port":80,"Tags":["own"],"EnableTagOverride":true}""");
+        var hash = (await agent.OkAsync("GET agent/service/web")).Json["ContentHash"];
+        var changed = agent.OkAsync($"GET agent/service/web?hash={hash}");
+
+        foreach (var service in (string[])["""{"Service":"ghost"}""", """{"Service":"web","Tags":["leader"]}"""])
+        {
+            await Server.OkAsync(
+                $$"""PUT catalog/register {"Node":"app","SkipNodeUpdate":true,"Service":{{service}}}"""
+            );
+        }
+
+        Assert.Equal("leader", $"{(await changed).Json["Tags"]![0]}");
+        await UntilAsync(Server, "catalog/service/web?tag=leader", "\"ServicePort\":80");
+        Assert.Equal("web", ListStoredServices());
+
+        // A program that bypasses the agent gets a node of its own.
+        await Server.From("127.0.1.1").OkAsync(Register + """{"Name":"direct"}""");
+        Assert.Equal(["host-127-0-1-1"], (await Server.OkAsync("GET catalog/service/direct")).Column("Node"));
+    }
+
+    [Fact]
+    public async Task An_agent_that_remembers_nothing_takes_over_its_node_and_changes_nothing()
+    {
+        WriteFile("a.json", """{"services":[{"name":"file","check":{"ttl":"1h"}},{"name":"deleted"}]}""");
+        var agent = await StartAgentAsync(keepsData: false);
+        await agent.OkAsync(Register + Web);
+        await agent.OkAsync("PUT agent/check/pass/service:file");
+        await UntilAsync(Server, "health/checks/file", "passing");
+        var before = await DescribeAsync();
+
+        await StopAgentAsync();
+        WriteFile("a.json", """{"service":{"name":"file","check":{"ttl":"1h"}}}""");
+        agent = await StartAgentAsync(keepsData: false);
+
+        await agent.OkAsync("GET agent/health/service/name/web");
+        await Poll.UntilAsync("the deleted definition is gone", () => ListStoredServices() == "file web");
+        Assert.Equal(before, await DescribeAsync());
+
+        async Task<string> DescribeAsync() =>
+            (await Server.OkAsync("GET catalog/service/web")).Body
+            + (await Server.OkAsync("GET health/checks/file")).Body;
+    }
+
+    [Fact]
+    public async Task A_node_keeps_its_fields_and_stays_until_it_leaves()
+    {
+        WriteFile("a.hcl", """node_meta { rack = "r1" } tagged_addresses { wan = "192.0.2.1" }""");
+        var agent = await StartAgentAsync();
+        await agent.OkAsync(Register + Web);
+        var node = (await Server.OkAsync("GET catalog/node/app")).Json["Node"]!;
+        var addresses = node["TaggedAddresses"]!;
+        Assert.Equal("r1 127.0.1.1 192.0.2.1", $"{node["Meta"]!["rack"]} {addresses["lan_ipv4"]} {addresses["wan"]}");
+        Assert.True(Guid.TryParse($"{node["ID"]}", out _));
+
+        await StopAgentAsync();
+        Assert.Equal("web", ListStoredServices());
+        await Server.OkAsync("PUT agent/force-leave/app");
+        agent = await StartAgentAsync();
+        await UntilAsync(Server, "health/service/web?passing", $"{node["ID"]}");
+
+        await agent.OkAsync("PUT agent/leave");
+        Assert.True(IsStopping);
+        Assert.Equal("null", (await Server.OkAsync("GET catalog/node/app")).Body);
+    }
+
+    [Fact]
+    public async Task A_data_directory_that_is_in_use_or_damaged_is_refused_and_a_failed_write_registers_nothing()
+    {
+        var agent = await StartAgentAsync();
+        await agent.OkAsync(Register + Web);
+        var options = Options;
+        Assert.Contains(
+            "of its own",
+            Assert.Throws<IOException>(() => Build(options)).Message,
+            StringComparison.Ordinal
+        );
+
+        await Poll.RetryAsync(
+            () => Task.FromResult(Directory.CreateDirectory(Path.Combine(Data, "host.json.part"))),
+            e => e is IOException
+        );
+        await agent.FailsAsync(Register + """{"Name":"lost"}""", 500, "data directory");
+        await agent.FailsAsync("GET agent/service/lost", 404, "");
+        await Poll.UntilAsync("the catalog follows the agent", () => ListStoredServices() == "web");
+
+        await StopAgentAsync();
+        await File.WriteAllTextAsync(Path.Combine(Data, "host.json"), "{");
+        Assert.Contains(
+            "delete it",
+            Assert.Throws<IOException>(() => Build(options)).Message,
+            StringComparison.Ordinal
+        );
+    }
+
+    private string ListStoredServices() =>
+        string.Join(' ', new CatalogView(Host.Store.View).ServicesOf("app").Select(service => service.Record.Id));
+}

@@ -1,0 +1,39 @@
+using PaxosStore.Api.Consul.Agent;
+using PaxosStore.Api.Consul.AgentSupport;
+using PaxosStore.Api.Consul.Checks;
+using PaxosStore.Api.Consul.Model;
+using PaxosStore.Kv.Consul;
+
+namespace PaxosStore.Api.Tests.Consul.Agent;
+
+/// <summary>The timers that an agent runs for its checks.</summary>
+public sealed class HostStateTests
+{
+    private static readonly ProbeResult Pass = new(CheckStatus.Passing, "fine");
+
+    private static readonly EntryRegistration Web = new(
+        new NodeService { Service = "web" }.ToRecord("app"),
+        [new("app", "beat", "", "web", Kind: CheckKind.Ttl, Ttl: Seconds(10), DeregisterAfter: Seconds(60))],
+        ReplacesChecks: false
+    );
+
+    [Fact]
+    public void A_ttl_runs_from_the_last_update_and_the_deregistration_from_the_failure()
+    {
+        var state = HostState.Create("", [], []).Register(Web, Registrant.Anybody, Seconds(0));
+        state = state.WithResult("BEAT", Pass, Seconds(1)).WithResult("beat", Pass, Seconds(5));
+        Assert.Same(state, state.Expire(Seconds(14)));
+
+        state = state.Expire(Seconds(15));
+        Assert.Equal("TTL expired (last output before timeout follows): fine", state.FindCheck("beat")!.Record.Output);
+
+        // Neither a repeated registration nor a repeated failure keeps a dead service.
+        state = state.Register(Web, Registrant.Anybody, Seconds(30));
+        state = state.WithResult("beat", new ProbeResult(CheckStatus.Critical, ""), Seconds(40));
+        Assert.Single(state.Expire(Seconds(74)).Services);
+        Assert.Empty(state.Expire(Seconds(75)).Services);
+        Assert.Empty(state.Expire(Seconds(75)).Checks);
+    }
+
+    private static TimeSpan Seconds(int seconds) => TimeSpan.FromSeconds(seconds);
+}
