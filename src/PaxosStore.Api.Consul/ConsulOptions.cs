@@ -33,7 +33,7 @@ public sealed record ConsulOptions(string NodeName, string Address, OptionValues
     /// <summary>The shortest TTL that a new session may have.</summary>
     public TimeSpan MinSessionTtl { get; init; } = Values.Get<TimeSpan>("consul-session-ttl-min");
 
-    /// <summary>How long a node stays in the catalog after its agent has died, or zero for no limit.</summary>
+    /// <summary>How long a node stays in the catalog after its agent has died.</summary>
     public TimeSpan DeadNodeTimeout { get; init; } = Values.Get<TimeSpan>("consul-dead-node-timeout");
 
     /// <summary>The ACL token for DNS and for requests without credentials, or an empty string.</summary>

@@ -186,8 +186,8 @@ internal sealed record HostState(
     }
 
     /// <summary>
-    /// Takes what the catalog decides: the node's ID, the tags of a service with <c>EnableTagOverride</c>, and the
-    /// result of an alias of another node.
+    /// Takes what the catalog decides: the node's ID, the tags of a service with <c>EnableTagOverride</c>, the
+    /// result of an alias of another node, and the expiry of a TTL while the agent was down.
     /// </summary>
     /// <param name="entries">The catalog's entries.</param>
     /// <param name="before">The state when the agent asked for them. A later registration keeps its own tags.</param>
@@ -209,9 +209,13 @@ internal sealed record HostState(
             }
         }
 
-        foreach (var stored in entries.Checks.Select(check => check.Record).Where(AgentLease.NeedsCatalog))
+        foreach (var stored in entries.Checks.Select(check => check.Record))
         {
-            if (FindCheck(stored.Id)?.Record.Definition == stored.Definition)
+            if (
+                FindCheck(stored.Id) is { } own
+                && own.Record.Definition == stored.Definition
+                && (AgentLease.NeedsCatalog(stored) || HasMissedExpiry(own, stored))
+            )
             {
                 next = next.WithResult(stored.Id, new ProbeResult(stored.Status, stored.Output), now);
             }
@@ -233,6 +237,15 @@ internal sealed record HostState(
         NodeId == other.NodeId
         && Services == other.Services
         && (Checks == other.Checks || Checks.Values.Select(Essence).SequenceEqual(other.Checks.Values.Select(Essence)));
+
+    /// <summary>
+    /// Whether the store has ended the TTL of a check that nobody has updated since the agent's start. After a reboot,
+    /// the saved status would otherwise make a dead service healthy again for a whole TTL.
+    /// </summary>
+    private static bool HasMissedExpiry(HostCheck own, CatalogCheck stored) =>
+        own is { Since.Ticks: 0, Record: { Kind: CheckKind.Ttl, Status: not CheckStatus.Critical } }
+        && stored.Status == CheckStatus.Critical
+        && stored.Output.StartsWith(CatalogCheck.DescribeExpiry(""), StringComparison.Ordinal);
 
     private static (CatalogCheck, Registrant) Essence(HostCheck check) => (check.Record with { Output = "" }, check.By);
 

@@ -51,7 +51,7 @@ internal sealed class HostStore : BackgroundService
         {
             // Under another name, this is another node, such as a host that was made from a copy of the disk.
             var id = ConsulNames.AreEqual(saved.Node, options.NodeName) ? saved.NodeId : _current.NodeId;
-            _current = HostState.Create(id, saved.Services, saved.Checks).WithFiles(files, Now);
+            _current = HostState.Create(id, saved.Services, saved.Checks).WithFiles(files, now: TimeSpan.Zero);
             _isKnown = true;
         }
     }

@@ -26,6 +26,7 @@ internal sealed class KnownRights
     private static readonly TimeSpan PatienceForStrangers = TimeSpan.FromSeconds(5);
 
     private readonly Lock _gate = new();
+    private readonly Lock _diskGate = new();
     private readonly ServerClient _client;
     private readonly AgentDirectory _directory;
     private readonly AgentOptions _options;
@@ -100,11 +101,12 @@ internal sealed class KnownRights
         }
     }
 
+    /// <summary>Takes the changes that a sync has brought. It leaves the disk to <see cref="Save"/>.</summary>
     internal void Apply(SyncReply reply)
     {
-        Remember(reply.IsOpen, digest: null, rights: null);
         lock (_gate)
         {
+            SetOpen(reply.IsOpen);
             foreach (var (digest, rights) in reply.Rights)
             {
                 Set(digest, rights);
@@ -112,39 +114,40 @@ internal sealed class KnownRights
         }
     }
 
-    /// <summary>Writes the rights to the disk if they have changed. Only <see cref="SyncLoop"/> calls it.</summary>
+    /// <summary>Writes the rights to the disk if they have changed.</summary>
     internal void Save()
     {
-        var tokens = new Dictionary<string, TokenRights>();
-        bool isOpen;
+        lock (_diskGate)
+        {
+            var content = JsonSerializer.SerializeToUtf8Bytes(Capture(), SavedJson.Default.SavedRights);
+            try
+            {
+                if (!content.AsSpan().SequenceEqual(_saved))
+                {
+                    _directory.Write(FileName, content);
+                    _saved = content;
+                }
+            }
+            catch (Exception e) when (AgentDirectory.IsFailure(e))
+            {
+                if (_logThrottle.ShouldLog(FileName))
+                {
+                    _logger.NotSaved(e.Message);
+                }
+            }
+        }
+    }
+
+    /// <summary>Leaves out the versions and the order of use, so that the result changes only with the rights.</summary>
+    private SavedRights Capture()
+    {
         lock (_gate)
         {
-            // Without the versions and the order of use, the content changes only with the rights.
-            isOpen = _isOpen;
-            foreach (var (digest, rights) in _tokens.OrderBy(token => token.Key, StringComparer.Ordinal))
-            {
-                tokens.Add(digest, rights with { Version = "" });
-            }
-        }
-
-        var content = JsonSerializer.SerializeToUtf8Bytes(
-            new SavedRights(isOpen, tokens),
-            SavedJson.Default.SavedRights
-        );
-        try
-        {
-            if (!content.AsSpan().SequenceEqual(_saved))
-            {
-                _directory.Write(FileName, content);
-                _saved = content;
-            }
-        }
-        catch (Exception e) when (AgentDirectory.IsFailure(e))
-        {
-            if (_logThrottle.ShouldLog(FileName))
-            {
-                _logger.NotSaved(e.Message);
-            }
+            var tokens = _tokens.OrderBy(token => token.Key, StringComparer.Ordinal);
+            return new SavedRights(
+                _isOpen,
+                tokens.ToDictionary(token => token.Key, token => token.Value with { Version = "" })
+            );
         }
     }
 
@@ -174,20 +177,34 @@ internal sealed class KnownRights
         }
     }
 
+    /// <summary>Takes a server's answer to one request, and saves it if it is news.</summary>
     private void Remember(bool isOpen, string? digest, TokenRights? rights)
     {
+        bool isNews;
         lock (_gate)
         {
-            _isOpen = isOpen;
-            if (isOpen)
+            isNews = isOpen != _isOpen;
+            SetOpen(isOpen);
+            if (digest is not null)
             {
-                _tokens.Clear();
-            }
-            else if (digest is not null)
-            {
-                _tokens.Remove(digest);
+                _tokens.Remove(digest, out var before);
                 Set(digest, rights);
+                isNews |= before?.Version != _tokens.GetValueOrDefault(digest)?.Version;
             }
+        }
+
+        if (isNews)
+        {
+            Save();
+        }
+    }
+
+    private void SetOpen(bool isOpen)
+    {
+        _isOpen = isOpen;
+        if (isOpen)
+        {
+            _tokens.Clear();
         }
     }
 

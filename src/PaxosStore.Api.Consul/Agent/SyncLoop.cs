@@ -32,6 +32,7 @@ internal sealed class SyncLoop(
     private readonly SemaphoreSlim _attempt = new(1);
     private TaskCompletionSource<string?> _next = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Dictionary<string, Refusal> _refusals = [];
+    private Task _saving = Task.CompletedTask;
     private NodeEntries? _entries;
     private TimeSpan _outputsDueAt;
     private bool _isInSync;
@@ -46,6 +47,13 @@ internal sealed class SyncLoop(
             .Read(ref _refusals)
             .Where(refusal => refusal.Value.Write.By is { File.Length: > 0 })
             .Select(refusal => $"{refusal.Key}: {refusal.Value.Reason}");
+
+    public override async Task StopAsync(CancellationToken cancellationToken)
+    {
+        await base.StopAsync(cancellationToken);
+        await _saving;
+        rights.Save();
+    }
 
     public override void Dispose()
     {
@@ -110,7 +118,9 @@ internal sealed class SyncLoop(
             var waiters = Interlocked.Exchange(ref _next, new(TaskCreationOptions.RunContinuationsAsynchronously));
             var failure = await TrySyncAsync(stoppingToken);
             _attempt.Release();
-            rights.Save();
+
+            // The lease must not wait for the disk.
+            _saving = _saving.IsCompleted ? Task.Run(rights.Save, CancellationToken.None) : _saving;
             waiters.SetResult(failure);
             Attempted?.Invoke(failure);
             var rest = Interval - (host.Now - start);

@@ -241,13 +241,9 @@ internal sealed class AgentSyncEndpoint(
 
         CheckRegistration.RejectLeaseId(check.Id);
         var json = Encoding.UTF8.GetBytes(check.Definition.IfEmpty("{}"));
-        if (check.Kind != CheckKind.None)
-        {
-            return check with { Definition = Decode<CheckDefinition>().ToStored() };
-        }
-
-        var external = Decode<ExternalCheckDefinition>();
-        return check with { Definition = external.ToStored(external.Type) };
+        var external = check.Kind == CheckKind.None ? Decode<ExternalCheckDefinition>() : null;
+        var stored = external?.ToStored(external.Type) ?? Decode<CheckDefinition>().ToStored();
+        return stored == check.Definition ? check : throw ConsulException.BadRequest("Invalid check definition");
 
         T Decode<T>() => RequestDecoder.Decode(json, ConsulJson.Contract<T>(), "Invalid check: ");
     }

@@ -1,5 +1,7 @@
 using System.Net;
+using PaxosStore.Api.Consul.AgentSupport;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Tests.Consul;
 
@@ -143,6 +145,23 @@ public class ClientNodeTests : ConsulTestBase
 
         Assert.Equal(["a", "c"], (await A.OkAsync("GET event/list")).Column("Name"));
         Assert.Empty((await B.OkAsync("GET event/list")).Column("Name"));
+    }
+
+    [Fact]
+    public async Task A_client_that_bypasses_an_agent_registers_nothing_that_the_agent_would_remove()
+    {
+        const string Sync = """
+            PUT internal/agent/sync {"Node":{"Id":"","Meta":{},"TaggedAddresses":{}},
+            "Files":null,"Version":"","Results":[],"Tokens":{}}
+            """;
+        var agent = Client.WithHeader(AgentProtocol.AddressHeader, "10.0.0.7");
+        await agent.WithHeader(AgentProtocol.NodeHeader, "app").OkAsync(Sync);
+        await agent.WithHeader(AgentProtocol.NodeHeader, "n1").OkAsync(Sync);
+
+        await A.OkAsync(RegisterWeb);
+        await Client.FailsAsync(RegisterWeb, 500, "has an agent");
+
+        Assert.Equal(["host-10-0-0-7"], await InstancesAsync("Node"));
     }
 
     [Fact]

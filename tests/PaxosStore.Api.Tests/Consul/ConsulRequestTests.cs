@@ -16,7 +16,7 @@ public class ConsulRequestTests : ConsulTestBase
         await Client.OkAsync("PUT kv/k 1");
 
         Assert.Equal("false", (await Client.OkAsync($"PUT kv/k?release={session} 2")).Body);
-        await Client.FailsAsync(Transaction("unlock"), 409, "lock isn't held");
+        await Client.FailsAsync(Transaction("unlock"), 409, "failed to unlock");
         await Client.FailsAsync(Transaction("check-session"), 409, session);
         await Client.OkAsync(Transaction("set"));
 

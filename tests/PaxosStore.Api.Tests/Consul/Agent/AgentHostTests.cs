@@ -60,10 +60,6 @@ public sealed class AgentHostTests : AgentTestBase
         Assert.Equal("leader", $"{(await changed).Json["Tags"]![0]}");
         await UntilAsync(Server, "catalog/service/web?tag=leader", "\"ServicePort\":80");
         Assert.Equal("web", ListStoredServices());
-
-        // A program that bypasses the agent gets a node of its own.
-        await Server.From("127.0.1.1").OkAsync(Register + """{"Name":"direct"}""");
-        Assert.Equal(["host-127-0-1-1"], (await Server.OkAsync("GET catalog/service/direct")).Column("Node"));
     }
 
     [Fact]

@@ -35,5 +35,22 @@ public sealed class HostStateTests
         Assert.Empty(state.Expire(Seconds(75)).Checks);
     }
 
+    [Fact]
+    public void A_ttl_that_ended_while_the_agent_was_down_stays_critical_until_an_update()
+    {
+        var saved = HostState
+            .Create("", [], [])
+            .Register(Web, Registrant.Anybody, Seconds(0))
+            .WithResult("beat", Pass, Seconds(0));
+        var expired = Web.Checks[0] with { Output = CatalogCheck.DescribeExpiry("fine") };
+        var entries = new NodeEntries("", "", new([], []), [Web.Service!], [new(expired, Revision: 1)]);
+
+        Assert.Equal(CheckStatus.Critical, LearnStatus(saved));
+        Assert.Equal(CheckStatus.Passing, LearnStatus(saved.WithResult("beat", Pass, Seconds(1))));
+
+        CheckStatus LearnStatus(HostState state) =>
+            state.Learn(entries, state, Seconds(2)).FindCheck("beat")!.Record.Status;
+    }
+
     private static TimeSpan Seconds(int seconds) => TimeSpan.FromSeconds(seconds);
 }
