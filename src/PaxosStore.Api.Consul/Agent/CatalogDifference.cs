@@ -109,7 +109,7 @@ internal sealed class CatalogDifference(string node, HostState host, NodeEntries
     /// The node's checks come first, and a service goes together with the checks of the same registrant. The service
     /// would otherwise count as healthy until its failing check arrives.
     /// </summary>
-    private IEnumerable<CatalogWrite> FindRegistrations()
+    private List<CatalogWrite> FindRegistrations()
     {
         var checksByService = host.Checks.Values.ToLookup(check => HostState.KeyOf(check.Record.ServiceId));
         var writes = Register(checksByService[""]).ToList();
