@@ -79,6 +79,7 @@ public static class EtcdApi
         AddService<RetryService>(services, Paxosstorepb.Retry.BindService);
         AddService<ApisService>(services, Paxosstorepb.Apis.BindService);
         AddService<QuotasService>(services, Paxosstorepb.Quotas.BindService);
+        AddService<LeasesService>(services, Paxosstorepb.Leases.BindService);
         AddService<RestoreService>(services, Paxosstorepb.Restore.BindService);
         AddService<HistoryService>(services, Paxosstorepb.History.BindService);
         AddService<LoadService>(services, Paxosstorepb.Load.BindService);

@@ -52,6 +52,9 @@ public sealed class PaxosStoreClientOptions
     /// </summary>
     public bool FailFast { get; set; }
 
+    /// <summary>Whether requests say that they are an operator's commands, and not those of a running client.</summary>
+    internal bool IsPaxosctl { get; init; }
+
     /// <summary>Adjusts the HTTP handler, for example to use a proxy or certificates from another source.</summary>
     public Action<SocketsHttpHandler>? ConfigureHandler { get; set; }
 

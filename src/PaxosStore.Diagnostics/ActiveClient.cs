@@ -12,7 +12,8 @@ public sealed record ActiveClient(string User, string Address, ClientApi Api)
     public bool UsesCertificate { get; init; }
 
     /// <summary>
-    /// Gets whether it has used a long-lived connection in the last minute, as a service does and a command does not.
+    /// Gets whether it has a request or a stream open, or had one in the last minute. Managing users does not count,
+    /// nor does a command of paxosctl that neither watches nor holds a lock.
     /// </summary>
     public bool IsRunning { get; init; }
 

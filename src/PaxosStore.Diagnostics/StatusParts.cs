@@ -2,6 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Diagnostics;
 
@@ -274,6 +275,9 @@ public sealed record StateStatus
     /// <summary>Gets the APIs that serve callers without credentials.</summary>
     public required IReadOnlyList<ClientApi> OpenApis { get; init; }
 
+    /// <summary>Gets the built-in znodes that every client may change. It is null in a store without quotas.</summary>
+    public IReadOnlyList<string>? OpenZnodes { get; init; }
+
     /// <inheritdoc cref="ClusterMetadata.FormerMembers"/>
     public IReadOnlyList<FormerMember> FormerMembers
     {
@@ -305,6 +309,7 @@ public sealed record StateStatus
             Migration = view.Cluster.Migration,
             FormerMembers = view.Cluster.FormerMembers,
             OpenApis = [.. Enum.GetValues<ClientApi>().Where(api => !view.Auth.Enabled || view.Auth.IsOpen(api))],
+            OpenZnodes = view.HasQuotas ? [.. new ZnodeTree(view).FindOpenRoots()] : null,
         };
 }
 

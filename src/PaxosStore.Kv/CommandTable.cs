@@ -19,6 +19,7 @@ internal static class CommandTable
             CompactCommand.Tag => CompactCommand.Read(ref reader),
             LeaseGrantCommand.Tag => LeaseGrantCommand.Read(ref reader),
             LeaseRevokeCommand.Tag => LeaseRevokeCommand.Read(ref reader),
+            LeaseRevokeUnusedCommand.Tag => LeaseRevokeUnusedCommand.Read(ref reader),
             LeaseKeepAliveCommand.Tag => LeaseKeepAliveCommand.Read(ref reader),
             PublishMemberCommand.Tag => PublishMemberCommand.Read(ref reader),
             OpenClientSessionCommand.Tag => new OpenClientSessionCommand(),

@@ -407,9 +407,9 @@ public sealed class KvStateMachine
         _state.CommandInBatch = index;
         var author = Store.Author = AuthorOf(envelope.Command);
         var recorder = new TimelineRecorder(_state);
-        Store.Leases.Grantee = envelope.Command is { Caller: null, Origin: null } ? null : _state.BatchBudget.Caller;
+        Store.Leases.Grantee = GranteeOf(envelope.Command);
         var result = _state.Run(envelope.Command);
-        Store.Leases.Grantee = null;
+        Store.Leases.Grantee = default;
         recorder.Record(author);
         var resultBytes = result.Measure(_counter);
         _state.Budget.RecordBytes(resultBytes);
@@ -419,6 +419,11 @@ public sealed class KvStateMachine
         var time = new CommandTime(_state.BatchBudget.Caller, envelope.Command.GetType(), Clock() - startedAt);
         return new AppliedCommand(client, number, result, Repeat: false) { Time = time };
     }
+
+    private Grantee GranteeOf(KvCommand command) =>
+        command is { Caller: null, Origin: null }
+            ? default
+            : _state.Auth.FindGrantee(command.Caller) ?? new Grantee(_state.BatchBudget.Caller);
 
     private KvResult Stamp(KvResult result) => result with { Revision = Store.Revision, Term = _state.Term };
 }

@@ -191,7 +191,7 @@ public sealed class HistoryTests : IAsyncLifetime
         await RunAsync("put k v --ttl=600");
         var id = (await RunAsync("get k -w json")).Json.GetProperty("lease").GetString();
 
-        Assert.Matches($@"^{id} 10 min \d+ s 1 k$", (await RunAsync("lease list")).Lines[1]);
+        Assert.Matches($@"^{id} 127.0.0.1 10 min \d+ s 1 k$", (await RunAsync("lease list")).Lines[1]);
         Assert.Equal("k", (await RunAsync($"lease show {id}")).Lines[1]);
         (await Run.Async(_api, "lease", "revoke", id!)).AssertFailure(Ctl.Usage, "add --yes");
         await RunAsync($"lease revoke {id} --yes");

@@ -1,5 +1,8 @@
 using System.Net;
+using Google.Protobuf;
 using PaxosStore.Diagnostics;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Testing;
 
@@ -45,6 +48,41 @@ public sealed class QuotaTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task An_application_finds_and_frees_the_leases_that_it_has_leaked_and_no_others()
+    {
+        (await CtlAsync("user add root")).AssertSuccess();
+        (await CtlAsync("app add shop /shop/ 4KiB")).AssertSuccess();
+        (await CtlAsync("auth enable")).AssertSuccess();
+        (await CtlAsync("put /shop/lock v --ttl=600 --user shop:secret")).AssertSuccess();
+        foreach (var user in Enumerable.Repeat("shop", 1_100).Append("root"))
+        {
+            var grant = new LeaseGrantCommand(0, 600) { Caller = new Caller(user, _api.Store.View.Auth.Revision) };
+            await _api.Store.ExecuteAsync(grant, default);
+        }
+
+        var all = (await CtlAsync("lease list --user root:secret")).AssertSuccess();
+        var own = (await CtlAsync("lease list --user shop:secret")).AssertSuccess();
+        var foreign = await CtlAsync("lease revoke --unused --owner root --yes --user shop:secret");
+        var freed = (await CtlAsync("lease revoke --unused --yes --user shop:secret")).AssertSuccess();
+
+        Assert.Matches("shop has 1101, of which 1100 have no key\\s+root has 1,", all.Error);
+        Assert.DoesNotContain("root", own.Output + own.Error, StringComparison.Ordinal);
+        foreign.AssertFailure(Ctl.Failure, "permission denied");
+        Assert.Matches("revoked 1,?100 leases", freed.Output);
+        Assert.Equal(2, _api.Store.View.LeaseIds().Count);
+    }
+
+    [Fact]
+    public async Task A_single_request_without_a_user_keeps_authentication_from_being_enabled()
+    {
+        (await CtlAsync("user add root")).AssertSuccess();
+        await _api.Client.Kv.RangeAsync(new() { Key = ByteString.CopyFromUtf8("k") });
+
+        (await CtlAsync("auth enable")).AssertFailure(Ctl.Failure, "would lock out a client without a user");
+        (await CtlAsync("auth enable --allow-lockout")).AssertSuccess();
+    }
+
+    [Fact]
     public async Task A_quota_of_Consul_lies_under_its_root_until_it_is_removed()
     {
         using var http = new HttpClient { BaseAddress = _consul.Address };
@@ -77,6 +115,27 @@ public sealed class QuotaTests : IAsyncLifetime
         await client.DoAsync(ZkRequest.Auth("jobs:secret"), ZkRequest.Create("/jobs/1", Large));
         Assert.Equal(error, (await client.AskAsync(ZkRequest.Create("/jobs/2", Large))).Error);
         await client.DoAsync(ZkRequest.Delete("/jobs/1"), ZkRequest.Create("/jobs/2", Large));
+    }
+
+    [Fact]
+    public async Task Adding_an_application_and_doctor_say_how_to_close_the_root_of_ZooKeeper_until_it_is_closed()
+    {
+        await using var api = await ApiHost.StartAsync(common: o => o.ServedApis = Enum.GetValues<ClientApi>());
+        await using var host = await ZooKeeperHost.StartAsync(api.Store);
+        using var client = await ZkClient.ConnectAsync(host.Port);
+
+        var first = (await Run.Async(api, "app", "add", "a", "/a/", "1KiB", "--no-password")).AssertSuccess();
+        var doctor = await Run.Async(api, "doctor");
+        foreach (var path in (string[])["/", "/zookeeper", "/zookeeper/quota"])
+        {
+            Assert.Contains($"'setAcl {path} world:anyone:r'", first.Error, StringComparison.Ordinal);
+            await client.DoAsync(ZkRequest.SetAcl(path, [new ZkAcl(1, "world", "anyone")]));
+        }
+
+        var second = (await Run.Async(api, "app", "add", "b", "/b/", "1KiB", "--no-password")).AssertSuccess();
+
+        Assert.Contains("every user may create and delete znodes", doctor.Output, StringComparison.Ordinal);
+        Assert.DoesNotContain("setAcl", second.Error, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -38,6 +38,7 @@ public partial class ApplyCostTests
             return ComparisonPlan.Create(machine.View, command)!.AttachTo(command);
         },
         ["revoke"] = After(AddLease, new LeaseRevokeCommand(1)),
+        ["revoke unused"] = After(AddLease, n => new LeaseRevokeUnusedCommand(Many(n, _ => 1L))),
         ["compact"] = After(AddLease, new CompactCommand(2)),
         ["erase history"] = After(AddLease, new EraseHistoryCommand()),
         ["lease expiry"] = Expiry(AddLease),

@@ -102,6 +102,7 @@ public class GoldenBytesTests
         ("020C", new CompactCommand(6)),
         ("030A78", new LeaseGrantCommand(5, 60)),
         ("040A", new LeaseRevokeCommand(5)),
+        ("43020A0C", new LeaseRevokeUnusedCommand([5, 6])),
         ("05020204", new LeaseKeepAliveCommand([1, 2])),
         ("060300000000000000026E31010475726C310170", new PublishMemberCommand(3, "n1", ["url1"], "p")),
         ("07", new OpenClientSessionCommand()),
@@ -346,7 +347,7 @@ public class GoldenBytesTests
     [Fact]
     public void A_command_that_level_1_lacks_requires_a_later_level()
     {
-        const byte LastTagOfLevel1 = 66;
+        const byte LastTagOfLevel1 = 67;
 
         Assert.All(Commands.Select(row => row.Command), command =>
         {

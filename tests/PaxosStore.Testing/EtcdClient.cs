@@ -47,6 +47,7 @@ public sealed class EtcdClient : IDisposable
         Auth = new Auth.AuthClient(invoker);
         Health = new Health.HealthClient(invoker);
         Apis = new Paxosstorepb.Apis.ApisClient(invoker);
+        Leases = new Paxosstorepb.Leases.LeasesClient(invoker);
         Quotas = new Paxosstorepb.Quotas.QuotasClient(invoker);
         Restore = new Paxosstorepb.Restore.RestoreClient(invoker);
         Report = new Paxosstorepb.Report.ReportClient(invoker);
@@ -99,6 +100,9 @@ public sealed class EtcdClient : IDisposable
     public Paxosstorepb.Apis.ApisClient Apis { get; }
 
     public Paxosstorepb.Quotas.QuotasClient Quotas { get; }
+
+    /// <summary>Gets the client that lists leases by their owner.</summary>
+    public Paxosstorepb.Leases.LeasesClient Leases { get; }
 
     /// <summary>Gets the client of the service for restores and migrations.</summary>
     public Paxosstorepb.Restore.RestoreClient Restore { get; }

@@ -71,6 +71,7 @@ internal static class AccessRules
             .. Service("paxosstorepb.Apis", AccessRule.Anyone, "Status"),
             .. Service("paxosstorepb.Apis", AccessRule.Root, "Switch", "SetConsulRoot"),
             .. Service("paxosstorepb.Quotas", AccessRule.Root, "List", "Set", "Remove"),
+            .. Service("paxosstorepb.Leases", AccessRule.ByContent, "List", "RevokeUnused"),
             .. Service("paxosstorepb.Restore", AccessRule.Anyone, "Status"),
             .. Service("paxosstorepb.Restore", AccessRule.Root, "Summary", "Step", "RequestBackup"),
             .. Service("paxosstorepb.History", AccessRule.ByContent, "Changes", "Versions", "List", "Revert"),

@@ -10,15 +10,22 @@ namespace PaxosStore.Api.Etcd.Calls;
 internal static class CallClient
 {
     /// <summary>Creates the store for the call's client, which <see cref="Store"/> returns afterwards.</summary>
-    internal static CallerStore OpenStore(this Authenticator authenticator, ServerCallContext context, bool isLong)
+    internal static CallerStore OpenStore(
+        this Authenticator authenticator,
+        ServerCallContext context,
+        EtcdMethod method
+    )
     {
         var caller = authenticator.For(
             ChangeSource.Etcd,
             () => GetCredentials(context),
-            isLong,
+            isLong: !method.IsUnary || method.IsLockOrElection,
             RequestAccount.Of(context.Http()),
             context.CancellationToken
         );
+
+        // The commands that prepare authentication must not count as clients that it would lock out.
+        caller.IsOperatorCommand = method.ManagesUsers || (!method.Lasts && GetHeader(context, "paxosctl") is not null);
         if (context is HttpCallContext own)
         {
             return own.Store = caller;

@@ -180,7 +180,7 @@ internal sealed class CallPath(
         // As in etcd, the health service needs no credentials and no state.
         return request is Grpc.Health.V1.HealthCheckRequest
             ? default
-            : authenticator.OpenStore(call, isLong: !method.IsUnary || method.IsLockOrElection).AdmitAsync(method.Rule);
+            : authenticator.OpenStore(call, method).AdmitAsync(method.Rule);
     }
 
     private RpcException Translate(Exception exception, EtcdMethod method, ServerCallContext call)

@@ -20,6 +20,11 @@ internal class EtcdMethod(IMethod contract, GrpcMetrics metrics)
     /// <summary>Gets whether the method belongs to a service whose unary calls can wait for days.</summary>
     public bool IsLockOrElection { get; } = contract.ServiceName is "v3lockpb.Lock" or "v3electionpb.Election";
 
+    /// <summary>Gets whether a call keeps a watch, a lease or a lock going.</summary>
+    public bool Lasts => IsLockOrElection || contract.Type == MethodType.DuplexStreaming;
+
+    public bool ManagesUsers { get; } = contract.ServiceName == "etcdserverpb.Auth";
+
     /// <summary>Gets whether a call waits for other clients, so that its duration says nothing.</summary>
     public bool Waits { get; } = contract.FullName is "/v3lockpb.Lock/Lock" or "/v3electionpb.Election/Campaign";
 

@@ -68,6 +68,9 @@ internal sealed class CallerStore(
     /// <summary>Gets or sets the client's API and address, and a name that it has outside the store's users.</summary>
     internal required Author Origin { get; set; }
 
+    /// <summary>Gets or sets whether the call is an operator's command, and so shows no running client.</summary>
+    internal bool IsOperatorCommand { get; set; }
+
     /// <summary>Gets the caller of the last operation, or null if it was not authenticated.</summary>
     internal Caller? LastCaller { get; private set; }
 
@@ -469,7 +472,7 @@ internal sealed class CallerStore(
         Monitor.SignIns.RecordSuccess(
             new(user, Origin.Address, _sent!.Api),
             usesCertificate: _sent is { CertifiedUser: not null, Token: null, Login: null, Secret: null or "" },
-            account.Connection.Age
+            IsOperatorCommand ? null : account.Presence
         );
 
     private bool IsOutdated(KvErrorCode code, Caller? caller) =>

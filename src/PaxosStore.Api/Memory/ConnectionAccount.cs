@@ -46,7 +46,6 @@ internal sealed class ConnectionAccount : MemoryHolder, IConnectionMemory, ITime
 
     private readonly Lock _gate = new();
     private readonly Action _abort;
-    private readonly long _openedAt;
     private long _unreadBytes;
     private long _maxHeaderLength = 2 << 10;
     private int _busyReaders;
@@ -63,7 +62,7 @@ internal sealed class ConnectionAccount : MemoryHolder, IConnectionMemory, ITime
     {
         Member = accounts;
         _abort = abort;
-        _openedAt = _usedAt = accounts.Time.GetTimestamp();
+        _usedAt = accounts.Time.GetTimestamp();
         Remote = remote;
         Open();
     }
@@ -77,9 +76,6 @@ internal sealed class ConnectionAccount : MemoryHolder, IConnectionMemory, ITime
     public EndPoint? Remote { get; }
 
     public TimeProvider Time => Member.Time;
-
-    /// <summary>Gets the time since the connection was opened.</summary>
-    public TimeSpan Age => Time.GetElapsedTime(_openedAt);
 
     /// <summary>Gets the connection's place among the open files, or null if it has no socket.</summary>
     public ConnectionTable.Place? Place { get; init; }

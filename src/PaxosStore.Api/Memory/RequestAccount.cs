@@ -33,6 +33,8 @@ internal sealed class RequestAccount : IReadBudget, IDisposable
 
     public WriteOutcome Outcome { get; set; }
 
+    public SignInMonitor.Presence Presence { get; } = new();
+
     /// <summary>
     /// Gets whether the request is charged for everything that it reads. A stream lives too long for that, so it is
     /// charged only for the read in progress.
@@ -136,6 +138,7 @@ internal sealed class RequestAccount : IReadBudget, IDisposable
 
     public void Dispose()
     {
+        Presence.End();
         Clock.End();
         _memory.End();
     }

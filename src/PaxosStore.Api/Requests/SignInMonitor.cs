@@ -37,8 +37,6 @@ internal sealed class SignInMonitor
     private const int MinFailures = 3;
     private static readonly TimeSpan MinDuration = TimeSpan.FromSeconds(5);
 
-    // Patroni calls every ten seconds. A command of paxosctl or curl ends its connection sooner.
-    private static readonly TimeSpan LongLived = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan Recent = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan Memory = TimeSpan.FromHours(1);
 
@@ -72,17 +70,14 @@ internal sealed class SignInMonitor
     /// <summary>Records a request that the member has admitted.</summary>
     /// <param name="client">The client. Its user must exist, or be empty on an open API.</param>
     /// <param name="usesCertificate">Whether only a certificate has named the user.</param>
-    /// <param name="connectionAge">The time since the request's connection was opened.</param>
-    public void RecordSuccess(ClientKey client, bool usesCertificate, TimeSpan connectionAge)
+    /// <param name="presence">The request's presence, or null for a command of an operator.</param>
+    public void RecordSuccess(ClientKey client, bool usesCertificate, Presence? presence)
     {
         var now = Now;
         var use = _uses.GetValueOrDefault(client) ?? Add(client, now);
         use.WorkedAt = now;
         use.UsesCertificate = usesCertificate;
-        if (connectionAge >= LongLived)
-        {
-            use.RanAt = now;
-        }
+        presence?.MoveTo(use);
     }
 
     /// <summary>Records a failure.</summary>
@@ -102,17 +97,24 @@ internal sealed class SignInMonitor
         }
     }
 
-    /// <summary>Returns the clients of the last hour, the latest first.</summary>
+    /// <summary>
+    /// Returns the clients of the last hour, the running ones first. Each kind has its own limit, so that a crowd with
+    /// credentials hides no client without them.
+    /// </summary>
     public ActiveClient[] ListActive()
     {
         var now = Now;
-        var active =
+        var kinds =
             from entry in _uses.ToArray()
-            where now - entry.Value.WorkedAt < Memory
-            orderby entry.Value.WorkedAt descending
-            select Describe(entry.Key, entry.Value, now);
-        return [.. active.Take(MaxListed)];
+            let client = Describe(entry.Key, entry.Value, now)
+            where client.IsRunning || now - entry.Value.WorkedAt < Memory
+            orderby client.IsRunning descending, entry.Value.WorkedAt descending
+            group client by (client.Api, client.User.Length == 0, client.UsesCertificate);
+        return [.. kinds.SelectMany(kind => kind.Take(MaxListed))];
     }
+
+    /// <summary>Enumerates the addresses of the known clients. They can repeat.</summary>
+    public IEnumerable<string> ListAddresses() => _uses.Select(entry => entry.Key.Address);
 
     /// <summary>Returns the clients that were working and are now refused, or null if there is none.</summary>
     public Lockout[]? FindLockouts()
@@ -145,7 +147,7 @@ internal sealed class SignInMonitor
         new(client.User, client.Address, client.Api)
         {
             UsesCertificate = use.UsesCertificate,
-            IsRunning = now - use.RanAt < Recent,
+            IsRunning = use.HasOpenRequest || now - use.RanAt < Recent,
         };
 
     private Streak Extend(string user, string address, string reason)
@@ -180,13 +182,14 @@ internal sealed class SignInMonitor
     {
         if (Interlocked.Increment(ref _added) % MaxEntries == 0)
         {
-            foreach (var entry in _uses.ToArray().OrderByDescending(entry => entry.Value.WorkedAt).Skip(MaxEntries))
+            var idle = _uses.ToArray().Where(entry => !entry.Value.HasOpenRequest);
+            foreach (var entry in idle.OrderByDescending(entry => entry.Value.WorkedAt).Skip(MaxEntries))
             {
                 _uses.TryRemove(entry);
             }
         }
 
-        return _uses.GetOrAdd(client, new Use { WorkedAt = now });
+        return _uses.GetOrAdd(client, new Use(this) { WorkedAt = now });
     }
 
     private Measurement<long> Measure(SignInFailure failure) =>
@@ -202,13 +205,49 @@ internal sealed class SignInMonitor
     }
 
     /// <summary>Requests write these times without a lock. Any recent value will do.</summary>
-    private sealed class Use
+    internal sealed class Use(SignInMonitor? monitor)
     {
+        private int _openRequests;
+
         public TimeSpan WorkedAt { get; set; }
 
-        /// <summary>Gets or sets the time of the last request on a long-lived connection.</summary>
-        public TimeSpan RanAt { get; set; } = -Memory;
+        /// <summary>Gets the time at which the last request has ended.</summary>
+        public TimeSpan RanAt { get; private set; } = -Memory;
 
         public bool UsesCertificate { get; set; }
+
+        public bool HasOpenRequest => _openRequests > 0;
+
+        public void AddOpenRequests(int count) => Interlocked.Add(ref _openRequests, count);
+
+        public void OnRequestEnded() => RanAt = monitor?.Now ?? RanAt;
+    }
+
+    /// <summary>Makes a request or a stream count as a running client, until a minute after its end.</summary>
+    internal sealed class Presence
+    {
+        private static readonly Use Ended = new(monitor: null);
+
+        private Use? _use;
+
+        /// <summary>A ZooKeeper client signs in on its open connection, and then counts only as that user.</summary>
+        public void MoveTo(Use use)
+        {
+            var before = _use;
+            if (before != use && before != Ended && Interlocked.CompareExchange(ref _use, use, before) == before)
+            {
+                use.AddOpenRequests(1);
+                before?.AddOpenRequests(-1);
+            }
+        }
+
+        public void End()
+        {
+            if (Interlocked.Exchange(ref _use, Ended) is { } use && use != Ended)
+            {
+                use.OnRequestEnded();
+                use.AddOpenRequests(-1);
+            }
+        }
     }
 }

@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.Security.Cryptography;
 using System.Text;
 using Google.Protobuf;
+using PaxosStore.Cli.Connections;
 using PaxosStore.Cli.History;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Client.Administration;
@@ -94,6 +95,12 @@ internal static class AppCommands
             (true, true) => $"and left the ACL of the existing znode {quota.Prefix} as it is",
         };
         context.Output.Result($"added the user {name}, {access}\n{QuotaCommands.Describe(row)}", row);
+        await WarnOfOpenAccessAsync(context, api);
+        return Ctl.Success;
+    }
+
+    private static async Task WarnOfOpenAccessAsync(CommandContext context, StoreApi api)
+    {
         if ((await context.Client.Apis.GetStatusAsync(context.Cancellation)).Open.Contains(api))
         {
             context.Output.Warn(
@@ -102,7 +109,12 @@ internal static class AppCommands
             );
         }
 
-        return Ctl.Success;
+        var seen = await HealthAnswer.ReadAsync(context.Client, withNames: false, context.Cancellation);
+        var served = seen.GetStatuses().SelectMany(aged => aged.Status.Apis?.Served ?? []);
+        if (seen.Own.State is { } state && Finding.OfOpenZnodes(state, served) is { } open)
+        {
+            context.Output.Warn($"warning: {open.Message}. {open.Advice}");
+        }
     }
 
     private static void CheckArguments(CommandContext context, string name, StoreApi api)

@@ -106,19 +106,30 @@ internal static class AuthCommands
     {
         var answers = await HealthAnswer.AskAllMembersAsync(context);
         var closing = Enum.Parse<ClientApi>(api.ToString());
-        if (HealthAnswer.Diagnose(answers)?.State?.OpenApis.Contains(closing) != true)
+        var cluster = HealthAnswer.Diagnose(answers);
+        if (cluster?.State?.OpenApis.Contains(closing) != true)
         {
             return;
         }
 
-        var clients = (await ClientCensus.TakeAsync(context, answers)).Clients;
-        var anonymous = clients.Where(client => client is { User: "", IsRunning: true } && client.Api == closing);
+        var census = await ClientCensus.TakeAsync(context, answers);
+        foreach (var member in cluster.Members.Where(member => !census.Admitting.Contains(member.Id)))
+        {
+            context.Output.Warn(
+                $"warning: member {member.Name} has not listed its clients, so nobody has checked them"
+            );
+        }
+
+        var anonymous = census.Clients.Where(client =>
+            client is { User: "", IsRunning: true } && client.Api == closing
+        );
         if (ClientCensus.Describe(anonymous) is { } names)
         {
             throw new CtlException(
                 $"nothing was changed, because that would lock out {names}. First give each a user and its "
                     + "credentials, and restart it. A member can't see a password while authentication is disabled, so "
-                    + $"then add {ClientCensus.AllowLockout.Name}. {Finding.PatroniRestart}"
+                    + $"then add {ClientCensus.AllowLockout.Name}. If it was only a command, such as one of etcdctl, "
+                    + $"add that flag now or wait a minute. {Finding.PatroniRestart}"
             );
         }
     }

@@ -127,6 +127,7 @@ internal sealed class ClusterAccess(CommandContext context, bool isSource = fals
                 Password = user?.Password,
                 RequestTimeout = timeout,
                 FailFast = true,
+                IsPaxosctl = true,
                 ConfigureHandler = handler => handler.SslOptions = tls,
             };
             var client = new PaxosStoreClient(options);

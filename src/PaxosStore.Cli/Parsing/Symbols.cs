@@ -37,6 +37,9 @@ internal static class Symbols
     internal static Argument<string> Operand(string name, string description) =>
         new(name) { Description = description, CustomParser = result => ParseText(result, name) };
 
+    internal static Argument<string?> OptionalOperand(string name, string description) =>
+        new(name) { Description = description, Arity = ArgumentArity.ZeroOrOne };
+
     internal static Argument<long> IntegerOperand(string name, string description, long min) =>
         new(name)
         {

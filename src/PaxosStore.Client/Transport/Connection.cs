@@ -30,6 +30,11 @@ internal sealed class Connection : IDisposable
         var addresses = HttpSetup.ParseEndpoints(options);
         var (handler, isDirect) = HttpSetup.CreateHandler(options);
         _http = new HttpClient(handler) { Timeout = Timeout.InfiniteTimeSpan };
+        if (options.IsPaxosctl)
+        {
+            _http.DefaultRequestHeaders.Add("paxosctl", "true");
+        }
+
         Rescue = isDirect ? new LeaseRescue(this, handler.SslOptions) : null;
         _endpoints = [.. addresses.Select(address => new Endpoint(address, _http))];
         _current = _endpoints[0];

@@ -32,6 +32,8 @@ internal sealed class Endpoint(Uri address, HttpClient http) : IDisposable
 
     internal Quotas.QuotasClient Quotas => new(_channel);
 
+    internal Leases.LeasesClient Leases => new(_channel);
+
     internal Restore.RestoreClient Restore => new(_channel);
 
     internal Retry.RetryClient Retry => new(_channel);

@@ -47,6 +47,7 @@ internal static class SecurityChecks
         Finding?[] problems =
         [
             .. CheckApis(cluster, state),
+            Finding.OfOpenZnodes(state, cluster.Reporting.SelectMany(found => found.Status.Apis?.Served ?? [])),
             Report(
                 cluster.Started.Where(member => member.Info.ClientUrls.Any(IsCleartext)),
                 "client traffic crosses the network unencrypted at",

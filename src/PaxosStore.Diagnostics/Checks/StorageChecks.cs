@@ -237,8 +237,8 @@ internal static class StorageChecks
             LimitKind.Leases => Problem(
                 $"{(part.Name is null ? "one client" : $"the user {part.Name}")} holds {part.Used} leases, and gets "
                     + $"no more than {part.Max}",
-                "A revoked lease frees its locks, such as Patroni's. Revoke only those that the client has leaked "
-                    + $"('paxosctl lease list'), or {RaiseBoth}"
+                "If the client leaks them, end those without a key with 'paxosctl lease revoke --unused --owner "
+                    + $"{part.Name ?? "NAME"}'; 'paxosctl lease list' shows the owners. Otherwise {RaiseBoth}"
             ),
             LimitKind.Catalog => Problem(
                 $"Consul's catalog takes {used} of its share of {max}",

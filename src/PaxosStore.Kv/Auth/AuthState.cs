@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Auth;
@@ -145,6 +146,12 @@ public sealed partial record AuthState
     /// </summary>
     internal bool GrantsAll(Caller caller, Access access, byte[] first, byte[] last) =>
         GrantsOf(caller).AllowsAll(access, first, last);
+
+    /// <summary>Returns the user who owns the caller's leases, or null if they count for its address.</summary>
+    internal Grantee? FindGrantee(Caller? caller) =>
+        caller is { Kind: CallerKind.User, IsAnonymous: false, User: { } name } && Users.TryGetValue(name, out var user)
+            ? new Grantee(user.Name, user.AddedAt)
+            : null;
 
     /// <summary>Checks that the caller may view a user. Users may always view themselves.</summary>
     public KvErrorCode CheckUserGet(Caller? caller, string user)

@@ -31,7 +31,7 @@ internal readonly struct Authorizer(AuthState auth, ImmutableSortedDictionary<lo
 
     /// <summary>
     /// Checks that the caller has <paramref name="access"/> to all keys of a client lease. If the lease does not exist,
-    /// any valid user passes.
+    /// any valid user passes. A user's lease without keys is only for that user to change.
     /// </summary>
     public KvErrorCode CheckLease(long id, Access access)
     {
@@ -51,11 +51,20 @@ internal readonly struct Authorizer(AuthState auth, ImmutableSortedDictionary<lo
             return cachedResult;
         }
 
-        var isAllowed = lease.Keys.IsEmpty || AllowsAll(lease.Keys, 0, lease.Keys.Count - 1, access);
+        var isAllowed = lease.Keys.IsEmpty
+            ? access == Access.Read || MayChangeUnused(lease)
+            : AllowsAll(lease.Keys, 0, lease.Keys.Count - 1, access);
         error = isAllowed ? KvErrorCode.None : KvErrorCode.PermissionDenied;
         _checkedLeases.Add((id, access), error);
         return error;
     }
+
+    /// <summary>
+    /// Denying only the revocation would not do. Another user could attach a key of its own and then revoke the lease,
+    /// or leave that key there, so that the owner could no longer renew the lease.
+    /// </summary>
+    private bool MayChangeUnused(KeyLease lease) =>
+        !lease.IsOwnedByUser || lease.Owner == auth.FindGrantee(caller)?.Hash;
 
     /// <summary>
     /// Checks sorted keys as one range, and splits it only if no grant covers it. The work thus depends on the caller's

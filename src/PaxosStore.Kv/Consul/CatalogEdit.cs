@@ -153,9 +153,16 @@ internal sealed class CatalogEdit
         }
 
         var before = Node(node.Name);
-        if (!Write(CatalogKeys.Of(CatalogKeys.Nodes, node.Name), node.Write))
+        var record = CatalogKeys.Of(CatalogKeys.Nodes, node.Name);
+        if (!Write(record, node.Write))
         {
             return;
+        }
+
+        // A reserved session brings its implied node even into a full store. That node must not stay for free.
+        if (before is { IsImplied: true } && !node.IsImplied)
+        {
+            _state?.Store.CountAdded(record, Footprint.InMemory(Costs.VersionBytes));
         }
 
         Array.ForEach(before?.IndexKeys ?? [], Keys.Delete);

@@ -96,7 +96,7 @@ internal static class CatalogKeys
     /// <summary>
     /// Change markers, keyed by topic. Every change updates them, so a blocking query watches only one key.
     /// </summary>
-    public const byte Markers = (byte)'m';
+    public const byte Markers = ExemptGrowth.MarkerTable;
 
     public static byte[] Of(byte table, params ReadOnlySpan<string> names)
     {

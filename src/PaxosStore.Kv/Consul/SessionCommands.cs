@@ -1,4 +1,5 @@
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Consul;
@@ -30,7 +31,7 @@ public sealed record SessionCreateCommand(CatalogSession Session, CatalogNode? N
 
     internal override bool UsesLeaseSpace(KvState state) =>
         FindApplication(state) is { } application
-        && state.Store.Leases.GetHolding(application).ConsulSessions < Costs.FirstSessions;
+        && state.Store.Leases.GetHolding(new Grantee(application)).ConsulSessions < Costs.FirstSessions;
 
     internal override KvResult Change(CatalogEdit edit)
     {
@@ -69,7 +70,7 @@ public sealed record SessionCreateCommand(CatalogSession Session, CatalogNode? N
         }
 
         var session = Session with { Id = edit.NewLease() };
-        edit.Begin(session, FindApplication(edit.State) ?? edit.State.Store.Leases.Grantee);
+        edit.Begin(session, FindApplication(edit.State) ?? edit.State.Store.Leases.Grantee.Name);
         var error = edit.Validate();
         return error == KvErrorCode.None ? new SessionResult(session) : new RefusedResult(error);
     }

@@ -1,4 +1,5 @@
 using System.Text;
+using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
@@ -64,7 +65,7 @@ public static class Inventory
     {
         ArgumentNullException.ThrowIfNull(view);
         var owner = view.LeaseHoldings.DefaultIfEmpty().MaxBy(holding => holding.Value.ClientLeases).Key;
-        return view.Auth.Users.Keys.FirstOrDefault(user => KeyLeases.OwnerOf(user) == owner);
+        return LeaseOwners.FindUser(view, owner);
     }
 
     private static IEnumerable<string> ListLeased(KvView view, Func<KeyVersion, bool> isWanted)

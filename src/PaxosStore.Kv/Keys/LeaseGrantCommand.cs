@@ -25,9 +25,9 @@ public sealed record LeaseGrantCommand(long Id, long TtlSeconds) : KvCommand
     internal override bool UsesLeaseSpace(KvState state)
     {
         var leases = state.Store.Leases;
-        return leases.Grantee is { } user
+        return leases.Grantee.Name is { } user
             && state.Store.Quotas.HasApplication(user)
-            && leases.GetHolding(user) is var held
+            && leases.GetHolding(leases.Grantee) is var held
             && held.ClientLeases - held.KeyTtls < Costs.FirstLeases;
     }
 

@@ -277,7 +277,7 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
             return new RefusedResult(KvErrorCode.TooCostly);
         }
 
-        var growth = Quota.Usage.Since(usage);
+        var growth = Quota.Usage.Since(usage, Store.Added);
         var error = writtenBytes == 0 ? KvErrorCode.None : Quota.Check(command, growth, usesLeaseSpace);
         if (error == KvErrorCode.None)
         {

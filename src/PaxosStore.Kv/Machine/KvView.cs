@@ -202,6 +202,9 @@ public sealed class KvView
 
     internal ImmutableSortedDictionary<long, KeyLease> Leases { get; }
 
+    /// <summary>Whether any prefix has a quota.</summary>
+    public bool HasQuotas => !Quotas.All.IsEmpty;
+
     /// <inheritdoc cref="KeyLeases.Holdings"/>
     internal ImmutableSortedDictionary<ulong, LeaseHolding> LeaseHoldings { get; }
 

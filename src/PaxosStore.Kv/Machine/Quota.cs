@@ -30,24 +30,16 @@ internal enum QuotaRule
 /// <param name="Store">See <see cref="Quota.Charged"/>.</param>
 /// <param name="Rest">See <see cref="StoreDivision.RestUsed"/>.</param>
 /// <param name="CatalogBytes">Consul's catalog.</param>
-/// <param name="TimerBytes">The timers outside all quotas.</param>
-internal readonly record struct StoreUsage(Footprint Store, Footprint Rest, long CatalogBytes, long TimerBytes)
+internal readonly record struct StoreUsage(Footprint Store, Footprint Rest, long CatalogBytes)
 {
-    /// <summary>Returns the growth since an earlier usage. Timers that have stopped pay for nothing.</summary>
-    /// <remarks>
-    /// An exempt command can bring a stopped timer back. If its bytes paid for other data meanwhile, a client could
-    /// repeat both steps and grow a full store without limit.
-    /// </remarks>
-    public StoreUsage Since(StoreUsage before)
-    {
-        var stopped = Footprint.InMemory(Math.Max(0, before.TimerBytes - TimerBytes));
-        return new StoreUsage(
-            Store - before.Store + stopped,
-            Rest - before.Rest + stopped,
-            CatalogBytes - before.CatalogBytes,
-            TimerBytes - before.TimerBytes
+    /// <summary>Returns the growth since an earlier usage, and at least the added data.</summary>
+    /// <remarks>See <see cref="AddedData"/> for the reason.</remarks>
+    public StoreUsage Since(StoreUsage before, AddedData added) =>
+        new(
+            Footprint.Max(Store - before.Store, added.Store),
+            Footprint.Max(Rest - before.Rest, added.Rest),
+            Math.Max(CatalogBytes - before.CatalogBytes, added.CatalogBytes)
         );
-    }
 }
 
 /// <summary>
@@ -69,7 +61,7 @@ internal readonly struct Quota(KvState state)
 
     public StoreDivision Division => StoreDivision.Of(Limit, Live, state.Store.Prefixes);
 
-    public StoreUsage Usage => new(Charged, Division.RestUsed, state.Store.CatalogBytes, RestTimerBytes);
+    public StoreUsage Usage => new(Charged, Division.RestUsed, state.Store.CatalogBytes);
 
     /// <summary>Whether the quotas do not fit, because the limits have fallen or a restore has brought them.</summary>
     /// <remarks>
@@ -159,10 +151,8 @@ internal readonly struct Quota(KvState state)
 
     private long RestMemoryBytes => Division.RestLimit.MemoryBytes;
 
-    private long RestTimerBytes => state.Store.TimerBytes - state.Store.Prefixes.TimerBytes;
-
     /// <summary>The bytes that the reserve ignores; see <see cref="ExemptGrowth"/>.</summary>
-    private Footprint Timers => Footprint.InMemory(RestTimerBytes);
+    private Footprint Timers => Footprint.InMemory(state.Store.TimerBytes - state.Store.Prefixes.TimerBytes);
 
     /// <summary>Returns whether the current caller may have so many more leases of etcd's API.</summary>
     /// <remarks>

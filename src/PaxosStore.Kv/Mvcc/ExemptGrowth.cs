@@ -25,6 +25,12 @@ internal static class ExemptGrowth
     /// <summary>The catalog's table of checks that await a second opinion.</summary>
     public const byte SuspicionTable = (byte)'q';
 
+    /// <summary>The catalog's table of the markers that wake blocking queries.</summary>
+    public const byte MarkerTable = (byte)'m';
+
+    /// <summary>The table of the child counters of znodes.</summary>
+    public const byte CounterTable = (byte)'c';
+
     /// <summary>The table of the timers of container and TTL znodes.</summary>
     public const byte ZnodeTimerTable = (byte)'t';
 
@@ -43,6 +49,12 @@ internal static class ExemptGrowth
         lease.EndsWithKeys || key is [(byte)KeySpace.Catalog, LockDelayTable, ..] || IsZnodeTimer(key);
 
     public static bool IsZnodeTimer(byte[] key) => key is [(byte)KeySpace.Znodes, ZnodeTimerTable, ..];
+
+    /// <summary>Returns whether a record is no <see cref="AddedData"/>, because a delete can create or enlarge it.</summary>
+    public static bool IsBookkeeping(byte[] key) =>
+        key
+            is [(byte)KeySpace.Catalog, LockDelayTable or SuspicionTable or MarkerTable, ..]
+                or [(byte)KeySpace.Znodes, ZnodeTimerTable or UnadmittedTable or CounterTable, ..];
 
     /// <summary>Returns the bytes of a live version or of its lease that the reserve ignores.</summary>
     /// <remarks>The key of a container's timer counts, because it is smaller than the deleted last child.</remarks>

@@ -31,14 +31,33 @@ internal sealed record KeyLease(
     ImmutableSortedSet<byte[]> Keys
 )
 {
-    /// <summary>A hash of the user or address that asked for the lease, or 0 if that is unknown.</summary>
+    /// <summary>The <see cref="Grantee.Hash"/> of whoever asked for the lease.</summary>
     public ulong Owner { get; init; }
+
+    /// <summary>Whether a user asked for the lease. An address proves nothing, so it only counts for limits.</summary>
+    public bool IsOwnedByUser => Owner != 0 && ulong.IsEvenInteger(Owner);
 
     /// <summary>
     /// Whether the lease also ends when its last key leaves it. A put with a TTL creates such a lease. No client knows
     /// its ID, so nobody would revoke it, and each released lock would take a place in the table for its whole TTL.
     /// </summary>
     public bool EndsWithKeys { get; init; }
+}
+
+/// <summary>The user, address or application that asks for a lease or a session.</summary>
+/// <param name="Name">Its name, or null if that is unknown.</param>
+/// <param name="AddedAt">
+/// For a user, the auth revision that added it. So a new user of the same name inherits no lease.
+/// </param>
+internal readonly record struct Grantee(string? Name, long? AddedAt = null)
+{
+    /// <summary>Gets a number that is even for a user, and 0 without a name. It gives all leases one size.</summary>
+    public ulong Hash =>
+        Name is null ? 0
+        : AddedAt is { } revision ? (BitMixer.Mix(HashOfName + (ulong)revision) | 2) & ~1UL
+        : HashOfName | 1;
+
+    private ulong HashOfName => LargeValue.ComputeHash(Encoding.UTF8.GetBytes(Name!));
 }
 
 /// <summary>The leases of one owner.</summary>
@@ -85,15 +104,10 @@ internal sealed class KeyLeases(Action<byte[], long> onSurcharge)
     /// <summary>The size of the leases, and the surcharges of their keys; see <see cref="ExemptGrowth"/>.</summary>
     public long Bytes { get; private set; }
 
-    /// <summary>The user or address that owns the next new leases of etcd's API, or null.</summary>
-    public string? Grantee { get; set; }
+    /// <summary>The owner of the next new leases of etcd's API.</summary>
+    public Grantee Grantee { get; set; }
 
-    /// <summary>Returns the <see cref="KeyLease.Owner"/> for a name. A hash gives every lease the same size.</summary>
-    public static ulong OwnerOf(string? name) =>
-        name is null ? 0 : LargeValue.ComputeHash(Encoding.UTF8.GetBytes(name)) | 1;
-
-    /// <summary>Returns the leases of a user or an address.</summary>
-    public LeaseHolding GetHolding(string? owner) => Holdings.GetValueOrDefault(OwnerOf(owner));
+    public LeaseHolding GetHolding(Grantee owner) => Holdings.GetValueOrDefault(owner.Hash);
 
     /// <summary>Enumerates the keys that have a surcharge. It charges each visit.</summary>
     public IEnumerable<(byte[] Key, long Bytes)> ListSurcharges(WorkBudget? budget)
@@ -135,7 +149,7 @@ internal sealed class KeyLeases(Action<byte[], long> onSurcharge)
         Restore(
             new KeyLease(id, ttlSeconds, After(now, ttlSeconds), LeaseEnding.Delete, NoKeys)
             {
-                Owner = OwnerOf(Grantee),
+                Owner = Grantee.Hash,
                 EndsWithKeys = endsWithKeys,
             }
         );
@@ -155,7 +169,7 @@ internal sealed class KeyLeases(Action<byte[], long> onSurcharge)
         }
         else
         {
-            Restore(new KeyLease(id, ttl, deadline, ending, NoKeys) { Owner = OwnerOf(owner) });
+            Restore(new KeyLease(id, ttl, deadline, ending, NoKeys) { Owner = new Grantee(owner).Hash });
         }
     }
 

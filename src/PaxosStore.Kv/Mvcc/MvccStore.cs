@@ -118,6 +118,9 @@ internal sealed class MvccStore
     /// <summary>The size of the versions that were put since <see cref="Save"/>. Tombstones do not count.</summary>
     public long PutBytes { get; private set; }
 
+    /// <summary>What has been added since <see cref="Save"/>.</summary>
+    public AddedData Added { get; private set; }
+
     /// <summary>Sum of the hashes of all live versions.</summary>
     public UInt128 Sum { get; private set; }
 
@@ -188,6 +191,7 @@ internal sealed class MvccStore
     public Savepoint Save(long maxPutBytes)
     {
         PutBytes = 0;
+        Added = default;
         _maxPutBytes = maxPutBytes;
         _savedEnd = History.End;
         Prefixes.Save();
@@ -268,10 +272,28 @@ internal sealed class MvccStore
         }
 
         Count(version, previous);
+        CountAdded(key, GetSizeWithSurcharge(version) - GetSizeWithSurcharge(previous));
         Reattach(version, previous);
         Append(version, Author);
         Activity = Activity.Add(version, 1);
         return previous;
+    }
+
+    /// <summary>Counts the growth of one record as <see cref="Added"/>.</summary>
+    public void CountAdded(byte[] key, Footprint growth)
+    {
+        var added = key[0] == (byte)KeySpace.Catalog ? Footprint.Max(growth, default) : growth;
+        if (added == default || ExemptGrowth.IsBookkeeping(key))
+        {
+            return;
+        }
+
+        var hasQuota = Prefixes.TryCountAdded(key, added);
+        Added = new AddedData(
+            Added.Store + added,
+            Added.Rest + (hasQuota ? default : added),
+            Added.CatalogBytes + (ExemptGrowth.IsInCatalogShare(key) ? added.Bytes : 0)
+        );
     }
 
     /// <summary>Deletes a live key.</summary>
@@ -283,6 +305,7 @@ internal sealed class MvccStore
         };
         Root = KeyTree.Put(Root, tombstone, Edit);
         Count(tombstone, live);
+        CountAdded(live.Key, default(Footprint) - GetSizeWithSurcharge(live));
         Reattach(tombstone, live);
         Append(tombstone, Author);
         Activity = Activity.Add(tombstone, 1);
@@ -543,6 +566,11 @@ internal sealed class MvccStore
         version.Hash = StateHash.Of(version);
         Sum += version.Hash;
     }
+
+    private Footprint GetSizeWithSurcharge(KeyVersion? version) =>
+        version is { Lease: not 0 } && Leases.Table.TryGetValue(version.Lease, out var lease)
+            ? version.Size + Footprint.InMemory(ExemptGrowth.GetSurcharge(lease, version.Key))
+            : version?.Size ?? default;
 
     private void Reattach(KeyVersion version, KeyVersion? previous)
     {

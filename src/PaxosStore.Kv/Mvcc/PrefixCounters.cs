@@ -11,10 +11,10 @@ internal sealed class PrefixCounters
 {
     private readonly Footprint[] _used;
 
-    // The quotas that have changed since Save, their usage at that time, and how their timers have grown.
+    // The quotas that have changed since Save, their usage at that time, and their AddedData.
     private readonly List<int> _changed = [];
     private readonly Footprint?[] _saved;
-    private readonly long[] _timerGrowth;
+    private readonly Footprint[] _added;
     private (Footprint Covered, long TimerBytes, ImmutableDictionary<int, long> Surcharges) _savedTotals;
 
     /// <param name="quotas">The quotas.</param>
@@ -25,7 +25,7 @@ internal sealed class PrefixCounters
         Quotas = quotas;
         _used = quotas.Measure(root);
         _saved = new Footprint?[_used.Length];
-        _timerGrowth = new long[_used.Length];
+        _added = new Footprint[_used.Length];
         var sums = new long[_used.Length];
         foreach (var (key, bytes) in surcharges)
         {
@@ -81,11 +81,20 @@ internal sealed class PrefixCounters
 
         Add(index, Footprint.InMemory(bytes));
         Surcharges = Surcharges.SetItem(index, Surcharges.GetValueOrDefault(index) + bytes);
-        if (ExemptGrowth.IsZnodeTimer(key))
+        TimerBytes += ExemptGrowth.IsZnodeTimer(key) ? bytes : 0;
+    }
+
+    /// <summary>Counts <see cref="AddedData"/> for the quota of a key. Returns false if it has none.</summary>
+    public bool TryCountAdded(byte[] key, Footprint added)
+    {
+        var index = Quotas.IndexOf(key);
+        if (index >= 0)
         {
-            TimerBytes += bytes;
-            _timerGrowth[index] += bytes;
+            Add(index, default);
+            _added[index] += added;
         }
+
+        return index >= 0;
     }
 
     public void Save()
@@ -93,7 +102,7 @@ internal sealed class PrefixCounters
         foreach (var index in _changed)
         {
             _saved[index] = null;
-            _timerGrowth[index] = 0;
+            _added[index] = default;
         }
 
         _changed.Clear();
@@ -115,9 +124,7 @@ internal sealed class PrefixCounters
     {
         foreach (var index in _changed)
         {
-            // A stopped timer pays for nothing else. A delete can start a timer in a full prefix, so a client could
-            // otherwise turn timers into data beyond its quota.
-            var growth = _used[index] - _saved[index]!.Value + Footprint.InMemory(Math.Max(0, -_timerGrowth[index]));
+            var growth = Footprint.Max(_used[index] - _saved[index]!.Value, _added[index]);
             var limit = Quotas.All[index].Limit;
             if (growth.Fits(limit - _used[index]))
             {

@@ -62,11 +62,47 @@ public sealed class SignInMonitorTests
         Assert.Null(_monitor.FindLockouts());
     }
 
+    [Fact]
+    public void An_idle_stream_runs_until_a_minute_after_its_end_however_many_others_have_called()
+    {
+        var stream = Begin("");
+        _time.Advance(TimeSpan.FromHours(2));
+        for (var i = 0; i < 10_000; i++)
+        {
+            Begin($"user{i}").End();
+        }
+
+        Assert.True(RunsWithoutUser());
+        stream.End();
+        Begin("", stream);
+        _time.Advance(TimeSpan.FromSeconds(59));
+        Assert.True(RunsWithoutUser());
+        _time.Advance(TimeSpan.FromSeconds(1));
+        Assert.False(RunsWithoutUser());
+    }
+
+    [Fact]
+    public void A_connection_that_signs_in_no_longer_counts_as_one_without_a_user()
+    {
+        Begin("jobs", Begin(""));
+
+        Assert.False(RunsWithoutUser());
+    }
+
     private void Work()
     {
         _time.Advance(TimeSpan.FromSeconds(1));
-        _monitor.RecordSuccess(new("patroni", Host, ClientApi.Etcd), usesCertificate: false, TimeSpan.FromHours(1));
+        Begin("patroni").End();
     }
+
+    private SignInMonitor.Presence Begin(string user, SignInMonitor.Presence? presence = null)
+    {
+        presence ??= new SignInMonitor.Presence();
+        _monitor.RecordSuccess(new(user, Host, ClientApi.Etcd), usesCertificate: false, presence);
+        return presence;
+    }
+
+    private bool RunsWithoutUser() => _monitor.ListActive().Any(client => client is { User: "", IsRunning: true });
 
     private void Fail(string user, string address, int times)
     {

@@ -218,6 +218,47 @@ public class AuthTests
     }
 
     [Fact]
+    public void Only_its_owner_and_root_can_end_a_lease_without_keys()
+    {
+        var machine = CreateWithAuth(
+            ("ann", Access.Write, Bytes.Range("a", "b")),
+            ("bob", Access.Write, Bytes.Range("b", "c"))
+        );
+        machine.Run(new LeaseGrantCommand(4, 60) { Caller = Caller.Member });
+        foreach (var id in (long[])[5, 6, 7, 8])
+        {
+            machine.Run(new LeaseGrantCommand(id, 60) { Caller = As("ann") });
+        }
+
+        machine = machine.On(Bytes.Restore(Bytes.Snapshot(machine.View)));
+
+        Assert.Equal(KvErrorCode.PermissionDenied, ErrorOf(machine, new LeaseRevokeCommand(5) { Caller = As("bob") }));
+        Assert.Equal(KvErrorCode.PermissionDenied, ErrorOf(machine, Put("b", As("bob"), lease: 5)));
+        AssertSucceeds(machine, new LeaseRevokeUnusedCommand([4, 5]) { Caller = As("bob") });
+        Assert.Equal([5L, 6, 7, 8], machine.View.LeaseIds());
+
+        Assert.Equal(KvErrorCode.None, ErrorOf(machine, Put("a", As("ann"), lease: 5)));
+        AssertSucceeds(machine, new LeaseRevokeUnusedCommand([5, 6]) { Caller = As("ann") });
+        Assert.Equal(KvErrorCode.None, ErrorOf(machine, new LeaseRevokeCommand(7) { Caller = As("root") }));
+        Assert.Equal([new(5, "ann", 1), new(8, "ann", 0)], LeaseOwners.List(machine.View, As("ann"), []));
+        Assert.Empty(LeaseOwners.List(machine.View, As("bob"), []));
+    }
+
+    [Fact]
+    public void A_new_user_inherits_no_lease_of_a_deleted_one_with_its_name()
+    {
+        var machine = CreateWithAuth(("ann", Access.Write, Bytes.Range("a", "b")));
+        machine.Run(new LeaseGrantCommand(5, 60) { Caller = As("ann") });
+
+        AssertSucceeds(machine, new UserDeleteCommand("ann") { Caller = As("root") });
+        AssertSucceeds(machine, new UserAddCommand("ann", null) { Caller = As("root") });
+
+        var ann = new Caller("ann", machine.View.Auth.Revision);
+        Assert.Empty(LeaseOwners.List(machine.View, ann, []));
+        Assert.Matches("^deleted-user-", Assert.Single(LeaseOwners.List(machine.View, As("root"), [])).Owner);
+    }
+
+    [Fact]
     public void Tokens_are_removed_on_expiry_on_a_password_change_and_when_auth_is_disabled()
     {
         var machine = CreateWithAuth(("ann", Access.Read, Bytes.Range("a", "b")));

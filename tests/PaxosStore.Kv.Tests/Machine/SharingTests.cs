@@ -263,6 +263,59 @@ public sealed class SharingTests
         Assert.InRange(_store.View.Charged.Bytes, MiB, (2 * MiB) + (checks.Count * Costs.LeaseBytes));
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_client_cannot_grow_a_full_store_by_trading_its_reserved_sessions(bool keepsNode)
+    {
+        var shop = AddShop();
+        var check = new CatalogCheck("a", "alive", "c") { Status = CheckStatus.Passing };
+        Accept(ExtremeCommandTests.RegisterNode with { Checks = [check] });
+        Assert.Equal(NoSpace, Fill());
+        var full = _store.View.Charged.Bytes;
+
+        for (var round = 0; round < 50; round++)
+        {
+            var node = ExtremeCommandTests.RegisterNode.Node with { Name = $"n{round}", IsImplied = true };
+            var wanted = keepsNode
+                ? CreateSession.Session with
+                {
+                    Node = node.Name,
+                }
+                : CreateSession.Session with
+                {
+                    Name = new string('n', 2_000),
+                    NodeChecks = [check.Id],
+                };
+            var created = _store.Run(new SessionCreateCommand(wanted, node) { Caller = shop });
+            CatalogOp keep = new(ConsulVerb.Set, 0, node with { IsImplied = false });
+            CatalogOp end = new(ConsulVerb.Set, 0, check with { Status = CheckStatus.Critical });
+            var write = new ConsulKvOp(ConsulVerb.Set, Bytes.Of($"{round}")) { Value = new byte[1_500] };
+            _store.Run(new CatalogTxnCommand(keepsNode ? [keep] : [end, write]));
+            _store.Run(new SessionDestroyCommand(Assert.IsType<SessionResult>(created).Session.Id));
+            Accept(new CheckStatusCommand("a", check.Id, CheckStatus.Passing, "", 0));
+        }
+
+        Assert.InRange(_store.View.Charged.Bytes, 0, full + 2_000);
+    }
+
+    [Fact]
+    public void The_excess_of_a_prefix_pays_for_no_znode_outside_it()
+    {
+        var session = Connect();
+        Accept(Create(session, "/a"), Create(session, "/a/b", 5_000), Set("/a", 1, KeySpace.Znodes));
+        _store.Configure(8 * MiB, Retention.Default);
+        Accept(Put("large", 1_000_000));
+        _store.Configure(MiB, Retention.Default);
+        var delete = new ZnodeDelete("/a/b");
+
+        Assert.Equal(
+            NoSpace,
+            _store.Try(new ZnodeWriteCommand(session, [], [delete, .. Create(session, "/b", 4_000).Ops]))
+        );
+        Accept(new ZnodeWriteCommand(session, [], [delete]));
+    }
+
     [Fact]
     public void A_lock_pays_for_its_lock_delay_only_while_it_is_held()
     {

@@ -183,6 +183,7 @@ internal sealed class CommandGenerator
             RoleRevokeCommand when View.Auth.Roles.Values.FirstOrDefault(r => !r.Permissions.IsEmpty) is { } role =>
                 new RoleRevokeCommand(role.Name, role.Permissions[0].Range),
             LeaseRevokeCommand when View.LeaseIds() is [var id, ..] => new LeaseRevokeCommand(id),
+            LeaseRevokeUnusedCommand => new LeaseRevokeUnusedCommand([.. View.LeaseIds().Take(2)]),
             RevertCommand revert when OneIn(2) => revert with { Space = KeySpace.User },
             RevertCommand revert => new RevertCommand(KeySpace.Znodes, [.. revert.Steps.Select(ForZnode)])
             {

@@ -308,7 +308,7 @@ internal sealed class HistoryChecker
             RecordObservation(slot, state.Revision);
         }
 
-        var forbidden = state.Auth.May(call.Caller, call.ReadOperation!, state.KeysOf);
+        var forbidden = state.Auth.May(call.Caller, call.ReadOperation!, state.FindLease);
         var expected =
             forbidden != KvErrorCode.None
                 ? ReplyText.Refused(forbidden)

@@ -20,7 +20,7 @@ namespace PaxosStore.Simulator.FullSystem;
 internal sealed record Asked(ulong Client, long Number, long AcknowledgedBelow, KvCommand Command, Call? Call);
 
 /// <summary>A lease in the model.</summary>
-internal sealed record ModelLease(long Id, long Ttl, TimeSpan Deadline, ImmutableSortedSet<string> Keys);
+internal sealed record ModelLease(long Id, long Ttl, TimeSpan Deadline, ImmutableSortedSet<string> Keys, string? Owner);
 
 /// <summary>The result of one command in the model.</summary>
 internal readonly record struct ModelOutcome(Asked Asked, string Reply, bool Repeat, bool IsDeferred = false);
@@ -37,7 +37,7 @@ internal sealed record ModelSlot(
     ModelOutcome[] Outcomes
 )
 {
-    public IEnumerable<string> KeysOf(long lease) => Leases.TryGetValue(lease, out var found) ? found.Keys : [];
+    public ModelLease? FindLease(long id) => Leases.GetValueOrDefault(id);
 }
 
 /// <summary>
@@ -238,7 +238,7 @@ internal sealed class Model
 
     private string Run(KvCommand command, Func<long> chosenId)
     {
-        var forbidden = _auth.May(command, KeysOf);
+        var forbidden = _auth.May(command, FindLease);
         if (forbidden != KvErrorCode.None)
         {
             return ReplyText.Refused(forbidden);
@@ -307,14 +307,20 @@ internal sealed class Model
         var keys = ImmutableSortedSet.Create<string>(StringComparer.Ordinal);
         _leases = _leases.Add(
             id,
-            new ModelLease(id, c.TtlSeconds, _logTime + TimeSpan.FromSeconds(c.TtlSeconds), keys)
+            new ModelLease(
+                id,
+                c.TtlSeconds,
+                _logTime + TimeSpan.FromSeconds(c.TtlSeconds),
+                keys,
+                _auth.OwnerOf(c.Caller)
+            )
         );
         return ReplyText.Granted(id, c.TtlSeconds);
     }
 
     private long KeepAlive(long id, Caller? caller)
     {
-        if (_auth.Enabled && _auth.MayLease(caller, id, KeysOf) != KvErrorCode.None)
+        if (_auth.Enabled && _auth.MayLease(caller, id, FindLease) != KvErrorCode.None)
         {
             return LeaseKeepAliveResult.Denied;
         }
@@ -334,7 +340,7 @@ internal sealed class Model
         Keys.DeleteAll(lease.Keys);
     }
 
-    private IEnumerable<string> KeysOf(long lease) => _leases.TryGetValue(lease, out var found) ? found.Keys : [];
+    private ModelLease? FindLease(long id) => _leases.GetValueOrDefault(id);
 
     private void Move(long from, long to, string key)
     {

@@ -32,6 +32,8 @@ internal sealed record ModelAuth
     /// <summary>Gets the revision before which the sign-ins of each user are outdated.</summary>
     private ImmutableDictionary<string, long> ValidFrom { get; init; } = ImmutableDictionary<string, long>.Empty;
 
+    private ImmutableDictionary<string, long> AddedAt { get; init; } = ImmutableDictionary<string, long>.Empty;
+
     /// <summary>Gets the permissions of each role.</summary>
     private ImmutableDictionary<string, ImmutableList<Permission>> Roles { get; init; } =
         ImmutableDictionary<string, ImmutableList<Permission>>.Empty;
@@ -124,7 +126,7 @@ internal sealed record ModelAuth
     }
 
     /// <summary>Returns whether a caller may execute an operation with all its branches.</summary>
-    public KvErrorCode May(Caller? caller, KvOp op, Func<long, IEnumerable<string>> keysOfLease)
+    public KvErrorCode May(Caller? caller, KvOp op, Func<long, ModelLease?> findLease)
     {
         if (!Enabled)
         {
@@ -138,37 +140,46 @@ internal sealed record ModelAuth
             case PutOp put:
                 var access = put.PreviousKv || put.IgnoreValue || put.IgnoreLease ? Access.ReadWrite : Access.Write;
                 var error = May(caller, access, KeyRange.SingleKey(put.Key));
-                return error != KvErrorCode.None || put.Lease == 0 ? error : MayLease(caller, put.Lease, keysOfLease);
+                return error != KvErrorCode.None || put.Lease == 0 ? error : MayLease(caller, put.Lease, findLease);
             case DeleteRangeOp delete:
                 return May(caller, delete.PreviousKvs ? Access.ReadWrite : Access.Write, delete.Range);
             case TxnOp txn:
                 var all = new[] { Knows(caller) }
                     .Concat(txn.Compare.Select(c => May(caller, Access.Read, c.Range)))
-                    .Concat(txn.Success.Concat(txn.Failure).Select(inner => May(caller, inner, keysOfLease)));
+                    .Concat(txn.Success.Concat(txn.Failure).Select(inner => May(caller, inner, findLease)));
                 return all.FirstOrDefault(e => e != KvErrorCode.None);
             default:
                 throw new InvalidOperationException($"the model does not support {op.GetType().Name}");
         }
     }
 
-    public KvErrorCode MayLease(Caller? caller, long lease, Func<long, IEnumerable<string>> keysOfLease)
+    public KvErrorCode MayLease(Caller? caller, long lease, Func<long, ModelLease?> findLease)
     {
         var error = Knows(caller);
-        return error != KvErrorCode.None
-            ? error
-            : keysOfLease(lease)
-                .Select(k => May(caller, Access.Write, ModelKeys.RangeOf(k)))
+        if (error != KvErrorCode.None || IsAdmin(caller) || findLease(lease) is not { } found)
+        {
+            return error;
+        }
+
+        return found is { Keys.IsEmpty: true, Owner: not null } && found.Owner != OwnerOf(caller)
+            ? KvErrorCode.PermissionDenied
+            : found
+                .Keys.Select(k => May(caller, Access.Write, ModelKeys.RangeOf(k)))
                 .FirstOrDefault(e => e != KvErrorCode.None);
     }
 
-    public KvErrorCode May(KvCommand command, Func<long, IEnumerable<string>> keysOfLease) =>
+    /// <summary>Tells a user from a deleted one of the same name. Returns null for a caller that is no user.</summary>
+    public string? OwnerOf(Caller? caller) =>
+        caller is { User: var name } && AddedAt.TryGetValue(name, out var revision) ? $"{name}@{revision}" : null;
+
+    public KvErrorCode May(KvCommand command, Func<long, ModelLease?> findLease) =>
         !Enabled
             ? KvErrorCode.None
             : command switch
             {
-                WriteCommand c => May(c.Caller, c.Op, keysOfLease),
+                WriteCommand c => May(c.Caller, c.Op, findLease),
                 ZnodeWriteCommand => Knows(command.Caller),
-                LeaseRevokeCommand c => MayLease(c.Caller, c.Id, keysOfLease),
+                LeaseRevokeCommand c => MayLease(c.Caller, c.Id, findLease),
                 LeaseGrantCommand or LeaseKeepAliveCommand or SequenceCommand or ConsulTxnCommand => Knows(
                     command.Caller
                 ),
@@ -189,6 +200,7 @@ internal sealed record ModelAuth
                     this with
                     {
                         Users = Users.Add(c.Name, []),
+                        AddedAt = AddedAt.Add(c.Name, Revision + 1),
                         ValidFrom = ValidFrom.Add(c.Name, Revision + 1),
                         Passwords = c.PasswordHash is null ? Passwords : Passwords.Add(c.Name),
                     }
@@ -199,6 +211,7 @@ internal sealed record ModelAuth
                 this with
                 {
                     Users = Users.Remove(c.Name),
+                    AddedAt = AddedAt.Remove(c.Name),
                     ValidFrom = ValidFrom.Remove(c.Name),
                     Passwords = Passwords.Remove(c.Name),
                 }

@@ -11,8 +11,13 @@ internal static class QuotaRecount
     public static Footprint Of(KvView view, PrefixQuota quota) =>
         Footprint.Sum(ListRecords(view, quota).Select(key => Measure(view, key)));
 
-    /// <summary>Returns the bytes of the leases that end the quota's containers and TTL znodes.</summary>
-    public static long OfTimers(KvView view, PrefixQuota quota) => 256 * ListRecords(view, quota).Count(IsTimer);
+    /// <summary>Counts only the keys and znodes, without lock delays, timers and child counters.</summary>
+    public static Footprint OfData(KvView view, PrefixQuota quota) =>
+        Footprint.Sum(
+            ListRecords(view, quota)
+                .Where(key => key.Space == KeySpace.User || key.Name.Span[0] is (byte)'n' or (byte)'b')
+                .Select(key => Measure(view, key))
+        );
 
     private static Footprint Measure(KvView view, KeyVersion key)
     {

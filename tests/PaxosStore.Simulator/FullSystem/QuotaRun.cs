@@ -180,12 +180,10 @@ internal sealed class QuotaRun(ulong seed, Trace trace) : IRun
 
         bool IsExceeded(PrefixQuota quota)
         {
-            var stopped = Math.Max(
-                0,
-                QuotaRecount.OfTimers(before, quota) - QuotaRecount.OfTimers(unlimited.View, quota)
-            );
-            var allowed = QuotaRecount.Of(before, quota) - Footprint.InMemory(stopped);
-            return !QuotaRecount.Of(unlimited.View, quota).IsWithin(Footprint.Max(quota.Limit, allowed));
+            var after = QuotaRecount.Of(unlimited.View, quota);
+            var added = QuotaRecount.OfData(unlimited.View, quota) - QuotaRecount.OfData(before, quota);
+            var allowed = Footprint.Min(QuotaRecount.Of(before, quota), after - added);
+            return !after.IsWithin(Footprint.Max(quota.Limit, allowed));
         }
     }
 

@@ -36,11 +36,15 @@ internal static class AllocationMeter
     [ThreadStatic]
     private static (long Bytes, long Methods) _counted;
 
+    // The period of the running work in which this thread has begun to count.
+    [ThreadStatic]
+    private static int _countedPeriod;
+
     /// <summary>Starts to measure. A batch that exceeds its charge also throws.</summary>
     public static void Install()
     {
         Metering.Meter = static work => new Measurement(work);
-        Metering.PoolGrown = static bytes => _running?.Add(-bytes, compiledMethods: 0);
+        Metering.PoolGrown = static bytes => _running?.Add(_countedPeriod, -bytes, compiledMethods: 0);
     }
 
     /// <summary>Returns the violations since the last call.</summary>
@@ -59,13 +63,15 @@ internal static class AllocationMeter
     private static void SwitchTo(Measurement? next)
     {
         var now = (Bytes: GC.GetAllocatedBytesForCurrentThread(), Methods: JitInfo.GetCompiledMethodCount(true));
-        _running?.Add(now.Bytes - _counted.Bytes, now.Methods - _counted.Methods);
+        _running?.Add(_countedPeriod, now.Bytes - _counted.Bytes, now.Methods - _counted.Methods);
         _counted = now;
+        _countedPeriod = next?.Period ?? 0;
         _running = next;
     }
 
     private sealed class Measurement : IMeasurement
     {
+        private readonly Lock _gate = new();
         private readonly MeteredWork _work;
         private readonly Measurement? _outer = _running;
         private long _allocatedBytes;
@@ -83,10 +89,20 @@ internal static class AllocationMeter
             SwitchTo(this);
         }
 
-        public void Add(long allocatedBytes, long compiledMethods)
+        /// <summary>Gets the number of checks so far.</summary>
+        public int Period { get; private set; }
+
+        /// <remarks>
+        /// A thread reports only when it leaves the work. If it is preempted just before that, another thread can
+        /// continue the work and pass its check. The late bytes must not count against the next period's charge.
+        /// </remarks>
+        public void Add(int period, long allocatedBytes, long compiledMethods)
         {
-            Interlocked.Add(ref _allocatedBytes, allocatedBytes);
-            Interlocked.Add(ref _compiledMethods, compiledMethods);
+            lock (_gate)
+            {
+                _allocatedBytes += period == Period ? allocatedBytes : 0;
+                _compiledMethods += compiledMethods;
+            }
         }
 
         public void Charge(long bytes) => Interlocked.Add(ref _chargedBytes, bytes);
@@ -94,12 +110,13 @@ internal static class AllocationMeter
         public void Check(object subject)
         {
             SwitchTo(_running);
-            var allocated = Interlocked.Exchange(ref _allocatedBytes, 0);
+            var (allocated, compiledMethods) = EndPeriod();
+            SwitchTo(_running);
             var charged = Interlocked.Exchange(ref _chargedBytes, 0);
             var constant =
                 (_work == MeteredWork.Batch ? BatchBytes : RequestBytes)
                 + (subject is string ? LibraryBytes : 0)
-                + (BytesPerCompiledMethod * Interlocked.Exchange(ref _compiledMethods, 0));
+                + (BytesPerCompiledMethod * compiledMethods);
             if (allocated <= constant + (Multiple * charged))
             {
                 return;
@@ -118,6 +135,18 @@ internal static class AllocationMeter
             if (_work == MeteredWork.Batch)
             {
                 SwitchTo(_outer);
+            }
+        }
+
+        private (long Bytes, long Methods) EndPeriod()
+        {
+            lock (_gate)
+            {
+                var counted = (_allocatedBytes, _compiledMethods);
+                _allocatedBytes = 0;
+                _compiledMethods = 0;
+                Period++;
+                return counted;
             }
         }
 

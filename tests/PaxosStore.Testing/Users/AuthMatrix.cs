@@ -521,6 +521,10 @@ internal static class AuthMatrix
         yield return Row("/paxosstorepb.Quotas/Remove", RootWrites, (c, m) =>
             c.Quotas.RemoveAsync(new() { Prefix = "quota/" }, m)
         );
+        yield return Row("/paxosstorepb.Leases/List", User, (c, m) => c.Leases.ListAsync(new(), m));
+        yield return Row("/paxosstorepb.Leases/RevokeUnused", RootReads, (c, m) =>
+            c.Leases.RevokeUnusedAsync(new() { Owner = "other" }, m)
+        );
         yield return Row("/paxosstorepb.Restore/Status", Everybody, (c, m) => c.Restore.StatusAsync(new(), m));
         yield return Row("/paxosstorepb.Restore/Summary", RootReads, (c, m) => c.Restore.SummaryAsync(new(), m));
         yield return Row("/paxosstorepb.Restore/RequestBackup", RootReads, (c, m) =>

@@ -21,6 +21,8 @@ public sealed class AuthMatrixTests
         "/paxosstorepb.Quotas/List",
         "/paxosstorepb.Quotas/Set",
         "/paxosstorepb.Quotas/Remove",
+        "/paxosstorepb.Leases/List",
+        "/paxosstorepb.Leases/RevokeUnused",
         "/paxosstorepb.Restore/Status",
         "/paxosstorepb.Restore/RequestBackup",
         "/paxosstorepb.Restore/Summary",
