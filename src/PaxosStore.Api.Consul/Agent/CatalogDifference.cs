@@ -38,7 +38,7 @@ internal sealed record CatalogWrite(string Subject, string Path, byte[] Body, Re
             ServiceID = serviceId,
             CheckID = checkId,
         };
-        var subject = $"the removal of \"{serviceId}{checkId}\"";
+        var subject = $"the removal of {(checkId.Length > 0 ? "check" : "service")} \"{serviceId}{checkId}\"";
         return new CatalogWrite(subject, "/v1/catalog/deregister", ConsulJson.Serialize(body), by);
     }
 }
@@ -57,8 +57,37 @@ internal sealed class CatalogDifference(string node, HostState host, NodeEntries
         HostState.KeyOf(check.Record.Id)
     );
 
-    /// <summary>Gets the removals, which use the agent's token, and then the registrations.</summary>
-    internal IEnumerable<CatalogWrite> Repairs => FindRemovals().Concat(FindRegistrations());
+    /// <summary>
+    /// Returns the writes in stages. Those of one stage may run at the same time. The node's checks precede the
+    /// services, and a service goes together with the checks of the same registrant. The service would otherwise count
+    /// as healthy until its failing check arrives.
+    /// </summary>
+    internal List<CatalogWrite>[] FindRepairs()
+    {
+        var checksByService = host.Checks.Values.ToLookup(check => HostState.KeyOf(check.Record.ServiceId));
+        var services = new List<CatalogWrite>();
+        var otherChecks = new List<CatalogWrite>();
+        foreach (var (key, (service, by)) in host.Services)
+        {
+            var checks = checksByService[key];
+            if (!_services.TryGetValue(key, out var stored) || !AreEqual(service, stored))
+            {
+                CatalogCheck[] own = [.. checks.Where(check => check.By == by).Select(check => check.Record)];
+                services.Add(CatalogWrite.Register(new EntryRegistration(service, own, ReplacesChecks: false), by));
+                checks = checks.Where(check => check.By != by);
+            }
+
+            otherChecks.AddRange(RegisterMissing(checks));
+        }
+
+        return
+        [
+            [.. FindRemovals()],
+            [.. RegisterMissing(checksByService[""])],
+            services,
+            otherChecks,
+        ];
+    }
 
     /// <summary>Returns the results that the store lacks. Those that do not fit wait for the next call.</summary>
     /// <param name="includesOutputs">
@@ -86,8 +115,8 @@ internal sealed class CatalogDifference(string node, HostState host, NodeEntries
     }
 
     /// <summary>
-    /// An ID that now belongs to another service counts as gone. To replace such an entry, the new registration's token
-    /// would need the rights for the old service too.
+    /// Removals use the agent's token. An ID that now belongs to another service counts as gone, because the new
+    /// registration's token could replace that entry only with the rights for the old service too.
     /// </summary>
     private IEnumerable<CatalogWrite> FindRemovals()
     {
@@ -105,34 +134,10 @@ internal sealed class CatalogDifference(string node, HostState host, NodeEntries
             .Concat(checks.Select(check => CatalogWrite.Deregister(node, serviceId: "", check.Id, by: null)));
     }
 
-    /// <summary>
-    /// The node's checks come first, and a service goes together with the checks of the same registrant. The service
-    /// would otherwise count as healthy until its failing check arrives.
-    /// </summary>
-    private List<CatalogWrite> FindRegistrations()
-    {
-        var checksByService = host.Checks.Values.ToLookup(check => HostState.KeyOf(check.Record.ServiceId));
-        var writes = Register(checksByService[""]).ToList();
-        foreach (var (key, (service, by)) in host.Services)
-        {
-            var checks = checksByService[key];
-            if (!_services.TryGetValue(key, out var stored) || !AreEqual(service, stored))
-            {
-                CatalogCheck[] own = [.. checks.Where(check => check.By == by).Select(check => check.Record)];
-                writes.Add(CatalogWrite.Register(new EntryRegistration(service, own, ReplacesChecks: false), by));
-                checks = checks.Where(check => check.By != by);
-            }
-
-            writes.AddRange(Register(checks));
-        }
-
-        return writes;
-
-        IEnumerable<CatalogWrite> Register(IEnumerable<HostCheck> checks) =>
-            from check in checks
-            where FindEqual(check.Record) is null
-            select CatalogWrite.Register(new EntryRegistration(null, [check.Record], ReplacesChecks: false), check.By);
-    }
+    private IEnumerable<CatalogWrite> RegisterMissing(IEnumerable<HostCheck> checks) =>
+        from check in checks
+        where FindEqual(check.Record) is null
+        select CatalogWrite.Register(new EntryRegistration(null, [check.Record], ReplacesChecks: false), check.By);
 
     /// <summary>Returns the stored check if it differs from this one at most in its result.</summary>
     private StoredCheck? FindEqual(CatalogCheck check)

@@ -232,7 +232,7 @@ internal sealed record HostState(
         return AliasProbe.Evaluate(node, service, FindService(service) is not null, checks);
     }
 
-    /// <summary>Whether the states differ at most in outputs and timers, which need neither a write nor a sync.</summary>
+    /// <summary>Whether the states differ at most in outputs and timers, which need no write and no sync.</summary>
     internal bool IsEssentially(HostState other) =>
         NodeId == other.NodeId
         && Services == other.Services

@@ -31,7 +31,7 @@ internal sealed class HostWriter(HostStore host, ServerClient client, SyncLoop s
         }
     }
 
-    /// <summary>Waits for a sync, so that the program finds its change in the catalog, unless no server answers.</summary>
+    /// <summary>Waits for a sync, so that the program finds its change in the catalog if a server answers.</summary>
     internal async Task FlushAsync(CancellationToken aborted)
     {
         Task synced = sync.RequestAsync();

@@ -138,7 +138,7 @@ internal sealed class KnownRights
         }
     }
 
-    /// <summary>Leaves out the versions and the order of use, so that the result changes only with the rights.</summary>
+    /// <summary>Leaves out the versions and the order of use, so that only new rights change the result.</summary>
     private SavedRights Capture()
     {
         lock (_gate)

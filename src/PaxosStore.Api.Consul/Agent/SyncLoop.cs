@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Text.Json;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -21,6 +22,7 @@ internal sealed class SyncLoop(
 {
     // One exchange each to see the catalog, to see the repairs, and to report the results of the repaired checks.
     private const int MaxExchanges = 3;
+    private const int MaxConcurrentRepairs = 16;
 
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan AttemptTimeout = TimeSpan.FromSeconds(4);
@@ -31,7 +33,7 @@ internal sealed class SyncLoop(
     private readonly SemaphoreSlim _wake = new(0);
     private readonly SemaphoreSlim _attempt = new(1);
     private TaskCompletionSource<string?> _next = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private Dictionary<string, Refusal> _refusals = [];
+    private ConcurrentDictionary<string, Refusal> _refusals = [];
     private Task _saving = Task.CompletedTask;
     private NodeEntries? _entries;
     private TimeSpan _outputsDueAt;
@@ -229,20 +231,27 @@ internal sealed class SyncLoop(
         await host.CatalogTurn.WaitAsync(cancellation);
         try
         {
-            var writes = new CatalogDifference(options.NodeName, host.Current, entries).Repairs.ToList();
-            var refusals = new Dictionary<string, Refusal>();
-            foreach (var write in writes)
+            var stages = new CatalogDifference(options.NodeName, host.Current, entries).FindRepairs();
+            var refusals = new ConcurrentDictionary<string, Refusal>();
+            var limits = new ParallelOptions
+            {
+                MaxDegreeOfParallelism = MaxConcurrentRepairs,
+                CancellationToken = cancellation,
+            };
+            foreach (var stage in stages)
             {
                 // One refused entry must not hold back the others.
-                var refusal = FindRecentRefusal(write) ?? await TryWriteAsync(write, cancellation);
-                if (refusal is not null)
+                await Parallel.ForEachAsync(stage, limits, async (write, token) =>
                 {
-                    refusals[write.Subject] = refusal;
-                }
+                    if ((FindRecentRefusal(write) ?? await TryWriteAsync(write, token)) is { } refusal)
+                    {
+                        refusals[write.Subject] = refusal;
+                    }
+                });
             }
 
             Volatile.Write(ref _refusals, refusals);
-            return writes.Count > refusals.Count;
+            return stages.Sum(stage => stage.Count) > refusals.Count;
         }
         finally
         {

@@ -231,7 +231,7 @@ internal sealed class AgentSyncEndpoint(
         && request.Node.Meta.Concat(request.Node.TaggedAddresses).All(pair => pair.Value is not null)
         && (request.Files is not { } files || !files.Services.Concat(files.Checks).Any(string.IsNullOrEmpty));
 
-    /// <summary>Every reader of the catalog parses a check's definition, so an invalid one must not be stored.</summary>
+    /// <summary>Readers of the catalog parse a check's definition, so an invalid one must not be stored.</summary>
     private static CatalogCheck Validate(CatalogCheck? check)
     {
         if (check is not { Id.Length: > 0 } || !Enum.IsDefined(check.Kind) || !Enum.IsDefined(check.Status))

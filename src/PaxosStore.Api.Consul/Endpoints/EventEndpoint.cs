@@ -79,7 +79,7 @@ internal sealed class EventEndpoint(ConsulStore store, ClientNodes nodes) : ICon
         }
     }
 
-    /// <summary>Returns the distinct tags of each service name. Each name also has null, so that none is missing.</summary>
+    /// <summary>Returns the distinct tags of each service name, and null, so that no name is missing.</summary>
     private static ILookup<string, string?> ListTags(CatalogView records, string node)
     {
         var pairs = new HashSet<(string Name, string? Tag)>();

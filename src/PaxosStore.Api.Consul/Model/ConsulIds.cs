@@ -27,7 +27,7 @@ internal static class ConsulIds
     /// <summary>Returns an empty string for 0, which means no session.</summary>
     internal static string FormatSession(long lease) => lease == 0 ? "" : SessionPrefix + FormatHalf(lease);
 
-    /// <summary>Returns the lease of a session that must be looked up, or 0 if this store did not issue the ID.</summary>
+    /// <summary>Returns the lease of a session to look up, or 0 if this store did not issue the ID.</summary>
     internal static long ParseSession(string id) =>
         id.Length == UuidLength
             ? ParseLease(id)

@@ -12,6 +12,7 @@ namespace PaxosStore.Cluster.Tests.Availability;
 [Collection(ExclusiveCollection.Name)]
 [Trait("Load", "Light")]
 [Trait("Suite", "Long")]
+[Trait("Shard", "Nightly")]
 public sealed class ConsulDiscoveryTests(ITestOutputHelper output)
 {
     private const int DeadNodeSeconds = 3;
