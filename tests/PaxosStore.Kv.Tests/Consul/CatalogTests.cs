@@ -298,8 +298,8 @@ public class CatalogTests
         Register("n1", "web", AgentLease);
         _machine.Tick(12);
         _machine.Run(new AlarmCommand(true, 1, AlarmKind.Corrupt));
-        _machine.Tick(1_000_000);
-        _machine.Run(new AlarmCommand(false, 1, AlarmKind.Corrupt));
+        _machine.Tick(200);
+        Assert.IsType<AlarmResult>(_machine.Run(new AlarmCommand(false, 1, AlarmKind.Corrupt)));
 
         _machine.Tick(1);
         Assert.NotNull(Catalog.Node("n1"));

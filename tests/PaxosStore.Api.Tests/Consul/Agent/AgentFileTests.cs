@@ -4,6 +4,7 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Restore;
 using PaxosStore.Kv.Snapshot;
+using PaxosStore.Testing;
 
 namespace PaxosStore.Api.Tests.Consul.Agent;
 
@@ -47,8 +48,16 @@ public sealed class AgentFileTests : AgentTestBase
         KvCommand[] restore = [new RestoreBeginCommand(image.Offer), .. image.Pieces(), new RestoreCommitCommand(1)];
         await Host.Store.ExecuteAsync(new SequenceCommand([.. restore]), default);
         Assert.Equal(1UL, Host.Store.View.Cluster.RestoreId);
-        await UntilAsync(Server, "catalog/node/app", "later");
-        Assert.Equal("api later", await ListAsync("services"));
+
+        // A member closes its connections after a restore.
+        await Poll.RetryAsync(
+            async () =>
+            {
+                await UntilAsync(Server, "catalog/node/app", "later");
+                Assert.Equal("api later", await ListAsync("services"));
+            },
+            e => e is HttpRequestException
+        );
 
         // Returns the IDs that the agent lists, after checking that the catalog has the same services.
         async Task<string> ListAsync(string kind)
