@@ -33,7 +33,7 @@ internal sealed class RequestAccount : IReadBudget, IDisposable
 
     public WriteOutcome Outcome { get; set; }
 
-    public SignInMonitor.Presence Presence { get; } = new();
+    public Presence Presence { get; } = new();
 
     /// <summary>
     /// Gets whether the request is charged for everything that it reads. A stream lives too long for that, so it is

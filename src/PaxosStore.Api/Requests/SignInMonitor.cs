@@ -205,7 +205,7 @@ internal sealed class SignInMonitor
     }
 
     /// <summary>Requests write these times without a lock. Any recent value will do.</summary>
-    internal sealed class Use(SignInMonitor? monitor)
+    private sealed class Use(SignInMonitor monitor) : IPresentClient
     {
         private int _openRequests;
 
@@ -220,34 +220,6 @@ internal sealed class SignInMonitor
 
         public void AddOpenRequests(int count) => Interlocked.Add(ref _openRequests, count);
 
-        public void OnRequestEnded() => RanAt = monitor?.Now ?? RanAt;
-    }
-
-    /// <summary>Makes a request or a stream count as a running client, until a minute after its end.</summary>
-    internal sealed class Presence
-    {
-        private static readonly Use Ended = new(monitor: null);
-
-        private Use? _use;
-
-        /// <summary>A ZooKeeper client signs in on its open connection, and then counts only as that user.</summary>
-        public void MoveTo(Use use)
-        {
-            var before = _use;
-            if (before != use && before != Ended && Interlocked.CompareExchange(ref _use, use, before) == before)
-            {
-                use.AddOpenRequests(1);
-                before?.AddOpenRequests(-1);
-            }
-        }
-
-        public void End()
-        {
-            if (Interlocked.Exchange(ref _use, Ended) is { } use && use != Ended)
-            {
-                use.OnRequestEnded();
-                use.AddOpenRequests(-1);
-            }
-        }
+        public void OnRequestEnded() => RanAt = monitor.Now;
     }
 }

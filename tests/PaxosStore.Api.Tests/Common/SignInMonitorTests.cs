@@ -95,9 +95,9 @@ public sealed class SignInMonitorTests
         Begin("patroni").End();
     }
 
-    private SignInMonitor.Presence Begin(string user, SignInMonitor.Presence? presence = null)
+    private Presence Begin(string user, Presence? presence = null)
     {
-        presence ??= new SignInMonitor.Presence();
+        presence ??= new Presence();
         _monitor.RecordSuccess(new(user, Host, ClientApi.Etcd), usesCertificate: false, presence);
         return presence;
     }

@@ -103,6 +103,11 @@ public sealed class AuthDifferentialRun
             var add = new AuthUserAddRequest { Name = user, Password = user };
             yield return new Operation("UserAdd", add, async (c, _) => await c.Auth.UserAddAsync(add));
         }
+
+        for (var i = 0; i < 20; i++)
+        {
+            yield return Grant(Anonymous);
+        }
     }
 
     private Operation NextOperation() =>
@@ -264,15 +269,29 @@ public sealed class AuthDifferentialRun
                     (c, q, m) => c.Kv.TxnAsync(q, m),
                     r => ReplyNormalizer.SortTies(_state, txn, (TxnResponse)r)
                 );
-            case < 96 when _state.Leases.Count < 20 && Known() is { } holder:
-                var grant = new LeaseGrantRequest { ID = _state.NextLease++, TTL = 3600 };
-                _state.Leases.Add(grant.ID);
-                return Call(holder, grant, (c, q, m) => c.Lease.LeaseGrantAsync(q, m));
+            case < 96 when Known() is { } holder:
+                return Grant(holder);
             default:
                 return Call(Known() ?? InvalidTokenUser, new LeaseRevokeRequest { ID = PickLease() }, (c, q, m) =>
                     c.Lease.LeaseRevokeAsync(q, m)
                 );
         }
+    }
+
+    /// <summary>Later requests use only leases without an owner, because only those behave as in etcd.</summary>
+    private Operation Grant(string holder)
+    {
+        var grant = new LeaseGrantRequest { ID = _state.NextLease++, TTL = 3600 };
+        if (_enabled)
+        {
+            _state.CountKnownDifference("a user's lease without keys (not used)");
+        }
+        else
+        {
+            _state.Leases.Add(grant.ID);
+        }
+
+        return Call(holder, grant, (c, q, m) => c.Lease.LeaseGrantAsync(q, m));
     }
 
     private Operation Call<TRequest, TReply>(

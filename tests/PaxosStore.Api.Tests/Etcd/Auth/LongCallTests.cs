@@ -146,7 +146,7 @@ public sealed class LongCallTests : IAsyncLifetime
         var root = await _fixture.CredentialsForAsync("root");
         await _fixture.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { ID = 9, TTL = 6000 }, root);
         var first = await _fixture.Client.Lock.LockAsync(new LockRequest { Name = Bytes("k/lock"), Lease = 9 }, root);
-        await _fixture.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { ID = 10, TTL = 6000 }, root);
+        await _fixture.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { ID = 10, TTL = 6000 }, both);
         var waiting = _fixture.Client.Lock.LockAsync(new LockRequest { Name = Bytes("k/lock"), Lease = 10 }, both);
         await Poll.UntilAsync("the call waits", () => _fixture.Api.Store.View.Lease(10) is { Keys.Length: 1 });
 
