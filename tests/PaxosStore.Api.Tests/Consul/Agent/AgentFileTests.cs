@@ -4,7 +4,7 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Restore;
 using PaxosStore.Kv.Snapshot;
-using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Api.Tests.Consul.Agent;
 
