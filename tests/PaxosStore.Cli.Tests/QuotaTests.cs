@@ -83,6 +83,19 @@ public sealed class QuotaTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_client_of_an_API_that_closes_with_that_of_etcd_keeps_authentication_from_being_enabled()
+    {
+        using var http = new HttpClient { BaseAddress = _consul.Address };
+        (await CtlAsync("user add root")).AssertSuccess();
+        (await CtlAsync("auth enable")).AssertSuccess();
+        (await CtlAsync("auth enable --api consul --user root:secret")).AssertSuccess();
+        (await CtlAsync("auth disable --user root:secret")).AssertSuccess();
+        using var response = await http.GetAsync(new Uri("/v1/kv/k", UriKind.Relative));
+
+        (await CtlAsync("auth enable")).AssertFailure(Ctl.Failure, "would lock out a client without a user");
+    }
+
+    [Fact]
     public async Task A_quota_of_Consul_lies_under_its_root_until_it_is_removed()
     {
         using var http = new HttpClient { BaseAddress = _consul.Address };

@@ -112,7 +112,7 @@ await_all first 1
 
 step "users"
 echo secret | paxosctl user add root
-paxosctl auth enable
+paxosctl auth enable --allow-lockout
 paxosctl --user root:secret put second 2
 ! paxosctl --user root:wrong get second 2>/dev/null || fail "A wrong password signs in."
 

@@ -21,6 +21,7 @@ internal sealed class DnsResponder(
     DnsRecursors recursors,
     QueryExecutor queries,
     ClientAccounts accounts,
+    SignInMonitor signIns,
     ConsulOptions options,
     TimeProvider time,
     ILogger<DnsResponder> logger
@@ -28,6 +29,9 @@ internal sealed class DnsResponder(
 {
     private const int MaxAliasDepth = 3;
     private const int QueryBytes = 8 << 10;
+
+    // All resolvers count as one client, because the sender of a datagram can invent its address.
+    private static readonly SignInMonitor.ClientKey Resolvers = new(User: "", "the DNS port", ClientApi.Consul);
 
     // Waiting longer is useless, because a resolver gives up and repeats its query after a few seconds.
     private static readonly TimeSpan MaxHold = TimeSpan.FromSeconds(1);
@@ -110,6 +114,11 @@ internal sealed class DnsResponder(
         var zone = new DnsZone(catalog, options, account, prepared => queries.Execute(catalog, prepared, client));
         if (zone.Contains(question.Name))
         {
+            if (view.Auth.IsOpen(ClientApi.Consul) && string.IsNullOrEmpty(FindTokenDigest(query)))
+            {
+                signIns.RecordSuccess(Resolvers, usesCertificate: false, account.Presence);
+            }
+
             var records = DnsSizeLimit.Trim(await LookupAsync(zone, question, response), query, protocol);
             response.IsAuthoritiveAnswer = true;
             response.AnswerRecords.AddRange(records.Answers);

@@ -37,6 +37,7 @@ internal sealed class SignInMonitor
     private const int MinFailures = 3;
     private static readonly TimeSpan MinDuration = TimeSpan.FromSeconds(5);
 
+    private static readonly TimeSpan MinServiceTime = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan Recent = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan Memory = TimeSpan.FromHours(1);
 
@@ -75,6 +76,11 @@ internal sealed class SignInMonitor
     {
         var now = Now;
         var use = _uses.GetValueOrDefault(client) ?? Add(client, now);
+        if (!use.IsRunning(now))
+        {
+            use.RunsSince = now;
+        }
+
         use.WorkedAt = now;
         use.UsesCertificate = usesCertificate;
         presence?.MoveTo(use);
@@ -138,16 +144,21 @@ internal sealed class SignInMonitor
 
     /// <summary>
     /// A failure without a user may come from any program at its address. It is blamed only on a service that was
-    /// running there when the failures began, and that has been silent since.
+    /// running there when the failures began, and that has been silent since. A single command is no service.
     /// </summary>
     private static bool Concerns(string user, Streak streak, ClientKey client, Use use) =>
-        use.WorkedAt <= streak.FirstAt && (user.Length > 0 ? user == client.User : streak.FirstAt - use.RanAt < Recent);
+        use.WorkedAt <= streak.FirstAt
+        && (
+            user.Length > 0
+                ? user == client.User
+                : streak.FirstAt - use.RanAt < Recent && use.RanAt - use.RunsSince >= MinServiceTime
+        );
 
     private static ActiveClient Describe(ClientKey client, Use use, TimeSpan now) =>
         new(client.User, client.Address, client.Api)
         {
             UsesCertificate = use.UsesCertificate,
-            IsRunning = use.HasOpenRequest || now - use.RanAt < Recent,
+            IsRunning = use.IsRunning(now),
         };
 
     private Streak Extend(string user, string address, string reason)
@@ -214,9 +225,14 @@ internal sealed class SignInMonitor
         /// <summary>Gets the time at which the last request has ended.</summary>
         public TimeSpan RanAt { get; private set; } = -Memory;
 
+        /// <summary>Gets or sets the time of the first request after a long silence.</summary>
+        public TimeSpan RunsSince { get; set; }
+
         public bool UsesCertificate { get; set; }
 
         public bool HasOpenRequest => _openRequests > 0;
+
+        public bool IsRunning(TimeSpan now) => HasOpenRequest || now - RanAt < Recent;
 
         public void AddOpenRequests(int count) => Interlocked.Add(ref _openRequests, count);
 

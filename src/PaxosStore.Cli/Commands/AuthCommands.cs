@@ -105,23 +105,27 @@ internal static class AuthCommands
     private static async Task RequireNoLockoutAsync(CommandContext context, StoreApi api)
     {
         var answers = await HealthAnswer.AskAllMembersAsync(context);
-        var closing = Enum.Parse<ClientApi>(api.ToString());
-        var cluster = HealthAnswer.Diagnose(answers);
-        if (cluster?.State?.OpenApis.Contains(closing) != true)
+        var named = Enum.Parse<ClientApi>(api.ToString());
+        if (HealthAnswer.Diagnose(answers) is not { State: { } state } cluster || !state.OpenApis.Contains(named))
         {
             return;
         }
 
         var census = await ClientCensus.TakeAsync(context, answers);
-        foreach (var member in cluster.Members.Where(member => !census.Admitting.Contains(member.Id)))
+        var serving = cluster.Members.Where(member => member.IsVoter || (member.Info.IsReplica && !member.IsPending));
+        if (serving.FirstOrDefault(member => !census.Admitting.Contains(member.Id)) is { } silent)
         {
-            context.Output.Warn(
-                $"warning: member {member.Name} has not listed its clients, so nobody has checked them"
+            var reason = census.Refusals.GetValueOrDefault(silent.Id, "it does not answer");
+            throw new CtlException(
+                $"nothing was changed, because member {silent.Name} has not listed its clients: {reason}. If all of "
+                    + $"them have credentials, add {ClientCensus.AllowLockout.Name}"
             );
         }
 
+        // The etcd API takes others with it: those that were closed before, and Consul's if it shares all keys.
+        var closing = named == ClientApi.Etcd ? state.ClosingApis : [named];
         var anonymous = census.Clients.Where(client =>
-            client is { User: "", IsRunning: true } && client.Api == closing
+            client is { User: "", IsRunning: true } && closing.Contains(client.Api)
         );
         if (ClientCensus.Describe(anonymous) is { } names)
         {

@@ -165,8 +165,7 @@ internal sealed class CatalogEdit
             _state?.Store.CountAdded(record, Footprint.InMemory(Costs.VersionBytes));
         }
 
-        Array.ForEach(before?.IndexKeys ?? [], Keys.Delete);
-        Array.ForEach(node.IndexKeys, key => Keys.Put(key, default));
+        Keys.ReplaceIndex(before?.IndexKeys ?? [], node.IndexKeys);
         MarkNode(node.Name);
         foreach (var service in ServicesOf(node.Name))
         {

@@ -121,6 +121,24 @@ internal sealed class Edit(MvccReader stored, WorkBudget budget)
         }
     }
 
+    /// <summary>
+    /// Replaces the keys of an index, which have no values. Those that stay are not touched: a key that is deleted and
+    /// put again counts as <see cref="AddedData"/>, so a full store would refuse a change that adds nothing.
+    /// </summary>
+    public void ReplaceIndex(IEnumerable<byte[]> before, IReadOnlyCollection<byte[]> after)
+    {
+        var kept = new SortedSet<byte[]>(after, ByteOrder.Instance);
+        foreach (var key in before.Where(key => !kept.Contains(key)))
+        {
+            Delete(key);
+        }
+
+        foreach (var key in after)
+        {
+            Put(key, default);
+        }
+    }
+
     /// <summary>Writes the staged changes, and increments the revision if there are any.</summary>
     public void Commit(MvccStore store)
     {

@@ -28,9 +28,6 @@ internal static class ExemptGrowth
     /// <summary>The catalog's table of the markers that wake blocking queries.</summary>
     public const byte MarkerTable = (byte)'m';
 
-    /// <summary>The table of the child counters of znodes.</summary>
-    public const byte CounterTable = (byte)'c';
-
     /// <summary>The table of the timers of container and TTL znodes.</summary>
     public const byte ZnodeTimerTable = (byte)'t';
 
@@ -54,7 +51,7 @@ internal static class ExemptGrowth
     public static bool IsBookkeeping(byte[] key) =>
         key
             is [(byte)KeySpace.Catalog, LockDelayTable or SuspicionTable or MarkerTable, ..]
-                or [(byte)KeySpace.Znodes, ZnodeTimerTable or UnadmittedTable or CounterTable, ..];
+                or [(byte)KeySpace.Znodes, ZnodeTimerTable or UnadmittedTable, ..];
 
     /// <summary>Returns the bytes of a live version or of its lease that the reserve ignores.</summary>
     /// <remarks>The key of a container's timer counts, because it is smaller than the deleted last child.</remarks>

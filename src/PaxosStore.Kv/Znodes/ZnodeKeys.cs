@@ -19,7 +19,7 @@ internal static class ZnodeKeys
     public const byte BuiltIn = (byte)'b';
 
     /// <summary>The <see cref="ChildCounters"/> of znodes that have had children, keyed by path.</summary>
-    public const byte Counters = ExemptGrowth.CounterTable;
+    public const byte Counters = (byte)'c';
 
     /// <summary>
     /// The timers of container and TTL nodes, keyed by path. When a timer's lease expires, the znode is deleted if it

@@ -17,6 +17,8 @@ public sealed class SignInMonitorTests
     {
         _monitor = new SignInMonitor(_time, NullLogger<SignInMonitor>.Instance);
         Work();
+        _time.Advance(TimeSpan.FromSeconds(10));
+        Work();
     }
 
     [Theory]
@@ -47,6 +49,16 @@ public sealed class SignInMonitorTests
     public void A_probe_that_always_fails_is_not_blamed_on_a_service_that_stops()
     {
         Fail("", Host, times: 3);
+        Work();
+        Fail("", Host, times: 10);
+
+        Assert.Null(_monitor.FindLockouts());
+    }
+
+    [Fact]
+    public void A_probe_is_not_blamed_on_a_single_command_from_its_host()
+    {
+        _time.Advance(TimeSpan.FromMinutes(2));
         Work();
         Fail("", Host, times: 10);
 

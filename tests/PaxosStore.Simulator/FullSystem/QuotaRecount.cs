@@ -11,11 +11,11 @@ internal static class QuotaRecount
     public static Footprint Of(KvView view, PrefixQuota quota) =>
         Footprint.Sum(ListRecords(view, quota).Select(key => Measure(view, key)));
 
-    /// <summary>Counts only the keys and znodes, without lock delays, timers and child counters.</summary>
+    /// <summary>Counts only the keys, the znodes and their child counters, without lock delays and timers.</summary>
     public static Footprint OfData(KvView view, PrefixQuota quota) =>
         Footprint.Sum(
             ListRecords(view, quota)
-                .Where(key => key.Space == KeySpace.User || key.Name.Span[0] is (byte)'n' or (byte)'b')
+                .Where(key => key.Space == KeySpace.User || key.Name.Span[0] is (byte)'n' or (byte)'b' or (byte)'c')
                 .Select(key => Measure(view, key))
         );
 

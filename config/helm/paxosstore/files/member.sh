@@ -66,7 +66,8 @@ enable_auth() {
   auth_is enabled && return
   local -x PAXOSCTL_NEW_PASSWORD
   PAXOSCTL_NEW_PASSWORD=$(<"$secret")
-  { paxosctl user add root || paxosctl user passwd root; } && paxosctl user grant-role root root && paxosctl auth enable
+  { paxosctl user add root || paxosctl user passwd root; } && paxosctl user grant-role root root &&
+    paxosctl auth enable --allow-lockout
 }
 
 # crypt -e|-d
