@@ -12,10 +12,10 @@ internal static class ConsulNames
     /// <summary>Whether the name has only ASCII letters, digits, hyphens and underscores.</summary>
     internal static bool IsIdentifier(string name) => name.All(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_');
 
-    internal static string CheckLength(string name) =>
-        name.Length <= MaxLength
+    internal static string CheckLength(string name, int limit = MaxLength) =>
+        name.Length <= limit
             ? name
-            : throw ConsulException.BadRequest($"Name or ID is too long (limit: {MaxLength} characters)");
+            : throw ConsulException.BadRequest($"Name or ID is too long (limit: {limit} characters)");
 
     /// <summary>Applies a default. Consul does not distinguish an empty string from a missing one.</summary>
     internal static string IfEmpty(this string? text, string fallback) => string.IsNullOrEmpty(text) ? fallback : text;

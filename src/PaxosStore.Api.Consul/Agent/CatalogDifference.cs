@@ -14,6 +14,12 @@ internal sealed record CatalogWrite(string Subject, string Path, byte[] Body, Re
 {
     internal bool IsRegistration => Path == AgentProtocol.RegisterPath;
 
+    /// <summary>Gets whether the write removes an entry or starts a maintenance.</summary>
+    internal bool IsWithdrawal { get; init; }
+
+    /// <summary>Gets what a repair writes instead if the servers deny these credentials, or null.</summary>
+    internal CatalogWrite? Fallback { get; init; }
+
     /// <summary>Leaves out the outputs, which could make the request too large. The next sync reports them.</summary>
     internal static CatalogWrite Register(EntryRegistration registration, Registrant by)
     {
@@ -26,7 +32,10 @@ internal sealed record CatalogWrite(string Subject, string Path, byte[] Body, Re
             AgentProtocol.RegisterPath,
             JsonSerializer.SerializeToUtf8Bytes(sent, AgentJson.Default.EntryRegistration),
             by
-        );
+        )
+        {
+            IsWithdrawal = registration is { Service: null, Checks: [{ Kind: CheckKind.Maintenance }] },
+        };
     }
 
     /// <summary>Removes a service or a check. Without either ID, it removes the whole node.</summary>
@@ -39,7 +48,10 @@ internal sealed record CatalogWrite(string Subject, string Path, byte[] Body, Re
             CheckID = checkId,
         };
         var subject = $"the removal of {(checkId.Length > 0 ? "check" : "service")} \"{serviceId}{checkId}\"";
-        return new CatalogWrite(subject, "/v1/catalog/deregister", ConsulJson.Serialize(body), by);
+        return new CatalogWrite(subject, "/v1/catalog/deregister", ConsulJson.Serialize(body), by)
+        {
+            IsWithdrawal = true,
+        };
     }
 }
 
@@ -59,8 +71,8 @@ internal sealed class CatalogDifference(string node, HostState host, NodeEntries
 
     /// <summary>
     /// Returns the writes in stages. Those of one stage may run at the same time. The node's checks precede the
-    /// services, and a service goes together with the checks of the same registrant. The service would otherwise count
-    /// as healthy until its failing check arrives.
+    /// services, and a service goes together with its maintenance and the checks of the same registrant. The service
+    /// would otherwise count as healthy until its failing check arrives.
     /// </summary>
     internal List<CatalogWrite>[] FindRepairs()
     {
@@ -72,9 +84,13 @@ internal sealed class CatalogDifference(string node, HostState host, NodeEntries
             var checks = checksByService[key];
             if (!_services.TryGetValue(key, out var stored) || !AreEqual(service, stored))
             {
-                CatalogCheck[] own = [.. checks.Where(check => check.By == by).Select(check => check.Record)];
-                services.Add(CatalogWrite.Register(new EntryRegistration(service, own, ReplacesChecks: false), by));
-                checks = checks.Where(check => check.By != by);
+                var goesAlong = checks.ToLookup(check => check.By == by || check.Record.Kind == CheckKind.Maintenance);
+                CatalogCheck[] own = [.. goesAlong[true].Select(check => check.Record)];
+                var write = CatalogWrite.Register(new EntryRegistration(service, own, ReplacesChecks: false), by);
+
+                // An outdated instance must not stay. It would count as healthy, perhaps with a port that is closed.
+                services.Add(write with { Fallback = stored is null ? null : Remove(service) });
+                checks = goesAlong[false];
             }
 
             otherChecks.AddRange(RegisterMissing(checks));
@@ -99,16 +115,18 @@ internal sealed class CatalogDifference(string node, HostState host, NodeEntries
         var known = host.Checks.Values.Select(check => (Own: check.Record, Stored: FindEqual(check.Record)));
         foreach (var (own, stored) in known.OrderBy(check => check.Own.Status == check.Stored?.Record.Status))
         {
-            if (stored is null || AgentLease.NeedsCatalog(own) || length >= MaxReportLength)
+            if (stored is null || AgentLease.NeedsCatalog(own))
             {
                 continue;
             }
 
             var output = own.Output[..Math.Min(own.Output.Length, AgentProtocol.MaxOutputLength)];
             var isOutputDue = includesOutputs || own.Kind == CheckKind.Ttl || stored.Record.Output.Length == 0;
-            if (own.Status != stored.Record.Status || (isOutputDue && output != stored.Record.Output))
+            var isDue = own.Status != stored.Record.Status || (isOutputDue && output != stored.Record.Output);
+            var cost = ResultOverhead + own.Id.Length + output.Length;
+            if (isDue && length + cost <= MaxReportLength)
             {
-                length += ResultOverhead + own.Id.Length + output.Length;
+                length += cost;
                 yield return new CheckState(own.Id, stored.Revision, own.Status, output);
             }
         }
@@ -137,7 +155,30 @@ internal sealed class CatalogDifference(string node, HostState host, NodeEntries
     private IEnumerable<CatalogWrite> RegisterMissing(IEnumerable<HostCheck> checks) =>
         from check in checks
         where FindEqual(check.Record) is null
-        select CatalogWrite.Register(new EntryRegistration(null, [check.Record], ReplacesChecks: false), check.By);
+        let write = CatalogWrite.Register(new EntryRegistration(null, [check.Record], ReplacesChecks: false), check.By)
+        select check.Record.Kind == CheckKind.Maintenance ? KeepMaintenance(write, check.Record) : write;
+
+    /// <summary>
+    /// A maintenance outlasts the token that has started it. The agent's token stands in for that of a node, and the
+    /// service's token for that of a service. If that is denied too, the service leaves the catalog.
+    /// </summary>
+    private CatalogWrite KeepMaintenance(CatalogWrite write, CatalogCheck check) =>
+        write with
+        {
+            Fallback = host.FindService(check.ServiceId) is { } service
+                ? write with
+                {
+                    By = service.By,
+                    Fallback = Remove(service.Record),
+                }
+                : write with
+                {
+                    By = null,
+                },
+        };
+
+    private CatalogWrite Remove(CatalogService service) =>
+        CatalogWrite.Deregister(node, service.Id, checkId: "", by: null);
 
     /// <summary>Returns the stored check if it differs from this one at most in its result.</summary>
     private StoredCheck? FindEqual(CatalogCheck check)

@@ -79,8 +79,9 @@ internal sealed class HostEndpoint(
 
     private static Registrant GetCaller(ConsulCall call)
     {
-        // The token goes into a header, where a line break would start another.
-        var token = call.OwnToken.Any(char.IsControl) ? "invalid" : call.OwnToken;
+        // The token goes into a header, which takes only printable ASCII and loses outer spaces. Without the trim, each
+        // padding of one token would get its own place among the known rights, and evict those of another token.
+        var token = call.OwnToken.All(c => char.IsBetween(c, ' ', '~')) ? call.OwnToken.Trim() : "invalid";
         var header = call.Headers.Authorization.ToString();
         return new Registrant(token, File: "")
         {

@@ -140,6 +140,13 @@ internal sealed record HostState(
         return With(check with { Record = record, Since = staysCritical ? check.Since : now });
     }
 
+    internal HostState WithoutOutputs() =>
+        Create(
+            NodeId,
+            Services.Values,
+            Checks.Values.Select(check => check with { Record = check.Record with { Output = "" } })
+        );
+
     /// <summary>Replaces the entries of the files. It leaves out a check whose service does not exist.</summary>
     internal HostState WithFiles(DefinitionFiles files, TimeSpan now)
     {

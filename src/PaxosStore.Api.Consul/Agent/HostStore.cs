@@ -109,15 +109,23 @@ internal sealed class HostStore : BackgroundService
     }
 
     /// <summary>Changes the state after the change is on the disk.</summary>
+    /// <param name="change">Returns the next state. It may run more than once.</param>
+    /// <param name="mayGrow">Whether the limit of the state's size applies.</param>
+    /// <param name="isWithdrawal">
+    /// Whether the change takes effect even if the disk fails. The next sync would otherwise send traffic to a service
+    /// that is shutting down.
+    /// </param>
     /// <exception cref="ConsulException">The state would be too large, or the disk has failed.</exception>
-    internal void Commit(Func<HostState, HostState> change, bool mayGrow)
+    internal void Commit(Func<HostState, HostState> change, bool mayGrow, bool isWithdrawal)
     {
         lock (_diskGate)
         {
             var before = _current;
             var next = change(before);
             var content = Serialize(next);
-            if (mayGrow && content.Length > MaxBytes)
+
+            // Outputs do not count. No limit refuses them, so those of one program could block all registrations.
+            if (mayGrow && content.Length > MaxBytes && Serialize(next.WithoutOutputs()).Length > MaxBytes)
             {
                 throw ConsulException.ServerError("The agent has too many services and checks: deregister some");
             }
@@ -128,7 +136,13 @@ internal sealed class HostStore : BackgroundService
             }
             catch (Exception e) when (AgentDirectory.IsFailure(e))
             {
-                throw ConsulException.ServerError($"The agent can't write to its data directory: {e.Message}");
+                if (isWithdrawal)
+                {
+                    Update(change);
+                }
+
+                var outcome = isWithdrawal ? "; the change is in effect, but a restart may undo it" : "";
+                throw ConsulException.ServerError($"The agent can't write to its data directory: {e.Message}{outcome}");
             }
 
             _saved = next;

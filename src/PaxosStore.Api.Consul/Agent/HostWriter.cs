@@ -22,7 +22,7 @@ internal sealed class HostWriter(HostStore host, ServerClient client, SyncLoop s
             if (!ReferenceEquals(change(before), before))
             {
                 await client.TryPutAsync(write.Path, write.Body, write.By, client.Shorten(Patience), aborted);
-                host.Commit(change, mayGrow: write.IsRegistration);
+                host.Commit(change, mayGrow: write.IsRegistration, write.IsWithdrawal);
             }
         }
         finally

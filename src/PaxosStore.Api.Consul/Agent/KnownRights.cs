@@ -114,6 +114,19 @@ internal sealed class KnownRights
         }
     }
 
+    /// <summary>
+    /// Drops all rights, because the servers refuse the syncs that keep them current. The agent would otherwise miss
+    /// that a token was revoked or that ACLs were enabled, and would grant the old rights in the next outage.
+    /// </summary>
+    internal void Forget()
+    {
+        lock (_gate)
+        {
+            _isOpen = false;
+            _tokens.Clear();
+        }
+    }
+
     /// <summary>Writes the rights to the disk if they have changed.</summary>
     internal void Save()
     {

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Text.Json;
+using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Api.Consul.AgentSupport;
@@ -148,6 +149,11 @@ internal sealed class SyncLoop(
         {
             stopping.ThrowIfCancellationRequested();
             _isInSync = false;
+            if (e is ConsulException { Status: StatusCodes.Status403Forbidden or StatusCodes.Status409Conflict })
+            {
+                rights.Forget();
+            }
+
             var reason = ServerClient.Explain(e) + (e is OperationCanceledException ? client.GetAdvice() : "");
             if (_logThrottle.ShouldLog(reason))
             {
@@ -280,6 +286,11 @@ internal sealed class SyncLoop(
             if (_logThrottle.ShouldLog(write.Subject))
             {
                 logger.RepairRefused(write.Subject, e.Message);
+            }
+
+            if (e.Status == StatusCodes.Status403Forbidden && write.Fallback is { } fallback)
+            {
+                await TryWriteAsync(fallback, cancellation);
             }
 
             return new Refusal(write, e.Message, host.Now);

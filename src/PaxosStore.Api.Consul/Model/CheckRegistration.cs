@@ -9,6 +9,9 @@ namespace PaxosStore.Api.Consul.Model;
 internal sealed record CheckRegistration : CheckDefinition
 {
     private const int MaxChecksPerRequest = 256;
+
+    // Each result that an agent reports has the ID. The default ID is longer than that of the check's service.
+    private const int MaxIdLength = 2048;
     private static readonly TimeSpan MinDeregistrationDelay = TimeSpan.FromMinutes(1);
 
     public string ID { get; set; } = "";
@@ -49,7 +52,8 @@ internal sealed record CheckRegistration : CheckDefinition
         var delay = DeregisterCriticalServiceAfter;
         var isTtl = Kind == CheckKind.None;
         var definition = isTtl ? new CheckDefinition { OutputMaxSize = OutputMaxSize } : this;
-        return new CatalogCheck(node, ID.IfEmpty(CheckID).IfEmpty(Name), Name)
+        var id = ConsulNames.CheckLength(ID.IfEmpty(CheckID).IfEmpty(Name), MaxIdLength);
+        return new CatalogCheck(node, id, Name)
         {
             ServiceId = ServiceID,
             Status = status,

@@ -85,10 +85,14 @@ internal sealed class ClientNode(CatalogNode node, ConsulCatalog catalog, Consul
 
     private async Task ExecuteAsync(KvCommand command)
     {
-        // A server's node can have an agent too, which would undo the change within seconds.
-        if (AgentLease.Find(catalog.Records, Name) is { Status: CheckStatus.Passing })
+        // A server's node can have an agent too, which would undo the change within seconds. If that agent is
+        // dead, the end of its lease will remove the node with all that clients have registered since.
+        if (AgentLease.Find(catalog.Records, Name) is not null)
         {
-            throw ConsulException.ServerError($"Node \"{Name}\" has an agent: send this request to that agent");
+            throw ConsulException.ServerError(
+                $"Node \"{Name}\" has an agent: send this request to that agent. If it is gone for good, remove the "
+                    + $"node's check \"{CatalogCheck.NodeAlive}\" with /v1/catalog/deregister"
+            );
         }
 
         await store.ExecuteAsync(call, command);

@@ -501,6 +501,10 @@ internal sealed class CatalogEdit
             // An agent runs the timers of its own checks, and reports only changes. This timer is for its death.
             _leases[timer.Id] = DeadlineAfter(LimitOf(check) > agent.Ttl ? LimitOf(check) : agent.Ttl);
         }
+        else if (check.Status != CheckStatus.Critical && RestOfTtl(check) is { Ticks: > 0 } rest)
+        {
+            _leases[timer.Id] = DeadlineAfter(rest);
+        }
         else if (check.Status != CheckStatus.Critical)
         {
             // The "TTL expired" text makes the record larger, and the quota cannot refuse an expiry. So in a full
@@ -532,6 +536,31 @@ internal sealed class CatalogEdit
         && lease.IsAgentLease()
             ? lease
             : null;
+
+    /// <summary>
+    /// Returns what is left of a check's TTL if it counts from the last renewal of its node's dead agent, or else zero.
+    /// </summary>
+    /// <remarks>
+    /// The store does not see the heartbeats that an agent takes, so the check's timer can end just after one. An agent
+    /// that restarts would take that for a real expiry, and could deregister a healthy service.
+    /// </remarks>
+    private TimeSpan RestOfTtl(CatalogCheck check)
+    {
+        if (check.IsAgentLease() || Check(check.Node, CatalogCheck.NodeAlive) is not { } agent || !agent.IsAgentLease())
+        {
+            return TimeSpan.Zero;
+        }
+
+        // The timer that will remove the node has started when the agent's lease ended.
+        var id = Keys.Find(CatalogKeys.Of(CatalogKeys.Checks, agent.Node, agent.Id))!.Value.Lease;
+        if (State.Store.Leases.Table.GetValueOrDefault(id) is not { } removal)
+        {
+            return TimeSpan.Zero;
+        }
+
+        var deadFor = DeadlineAfter(agent.DeregisterAfter) - removal.Deadline;
+        return Clamp(check.Ttl) - Clamp(agent.Ttl) - deadFor;
+    }
 
     /// <summary>Generates an unused lease ID deterministically.</summary>
     public long NewLease()
@@ -568,9 +597,10 @@ internal sealed class CatalogEdit
     private TimeSpan DeadlineOf(CatalogSession session) =>
         session.Lifetime > TimeSpan.Zero ? DeadlineAfter(session.Lifetime) : TimeSpan.MaxValue;
 
+    private TimeSpan DeadlineAfter(TimeSpan lifetime) => State.LogTime + Clamp(lifetime);
+
     // Clamp to avoid an overflow, and to avoid a TTL of zero, which a restore interprets as no expiry.
-    private TimeSpan DeadlineAfter(TimeSpan lifetime) =>
-        State.LogTime + new TimeSpan(Math.Clamp(lifetime.Ticks, 1, MaxLifetimeTicks));
+    private static TimeSpan Clamp(TimeSpan lifetime) => new(Math.Clamp(lifetime.Ticks, 1, MaxLifetimeTicks));
 
     private void EndSessions(byte[] bindings)
     {

@@ -1,6 +1,8 @@
 using System.Net;
 using PaxosStore.Api.Consul.AgentSupport;
+using PaxosStore.Api.Consul.Model;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Tests.Consul;
@@ -162,6 +164,18 @@ public class ClientNodeTests : ConsulTestBase
         await Client.FailsAsync(RegisterWeb, 500, "has an agent");
 
         Assert.Equal(["host-10-0-0-7"], await InstancesAsync("Node"));
+    }
+
+    [Fact]
+    public async Task A_client_registers_nothing_on_a_node_that_the_lease_of_a_dead_agent_will_remove()
+    {
+        var node = new NodeInfo { Node = "n1", Address = "10.0.0.1" }.ToRecord();
+        var lease = AgentLease.Create("n1") with { Status = CheckStatus.Critical };
+        await Host.Store.ExecuteAsync(new CatalogRegisterCommand(node, false, null, [lease], false, false), default);
+
+        await Client.FailsAsync(RegisterWeb, 500, "/v1/catalog/deregister");
+        await Client.OkAsync("""PUT catalog/deregister {"Node":"n1","CheckID":"serfHealth"}""");
+        await Client.OkAsync(RegisterWeb);
     }
 
     [Fact]

@@ -319,6 +319,20 @@ public class CatalogTests
         Assert.Equal(CheckStatus.Critical, Catalog.Check("n1", "service:web")!.Record.Status);
     }
 
+    [Fact]
+    public void A_ttl_on_the_node_of_a_dead_agent_runs_from_the_agents_last_renewal()
+    {
+        Register("n1", "web", Check("n1", "web", CheckStatus.Passing) with { Ttl = TimeSpan.FromSeconds(60) });
+        _machine.Tick(40);
+        Register("n1", "web", AgentLease);
+        _machine.Tick(12);
+
+        _machine.Tick(47);
+        Assert.Equal(CheckStatus.Passing, Catalog.Check("n1", "service:web")!.Record.Status);
+        _machine.Tick(1);
+        Assert.Equal(CheckStatus.Critical, Catalog.Check("n1", "service:web")!.Record.Status);
+    }
+
     // Regression tests for bugs that the simulator found.
 
     [Fact]

@@ -146,6 +146,82 @@ public sealed class AgentAccessTests : AgentTestBase
         Assert.Equal(["adopted", "db", "web"], kept.Json.AsObject().Select(service => service.Key));
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    [Trait("Suite", "Long")]
+    public async Task An_agent_whose_syncs_are_refused_grants_no_old_rights_in_an_outage(bool wasOpen)
+    {
+        var token = "";
+        if (!wasOpen)
+        {
+            await EnableAclsAsync();
+            token = await CreateTokenAsync("node", "app");
+        }
+
+        using var link = new FaultyLink(Host.Address);
+        var caller = (await StartAgentAsync(token, [link.Url])).WithToken(token);
+        await caller.OkAsync("GET agent/services");
+
+        await (wasOpen ? EnableAclsAsync() : DeleteTokenAsync(token));
+        await Poll.UntilAsync("a sync is refused", async () =>
+            await Get<SyncLoop>().RequestAsync() is { } failure
+            && failure.Contains("--token-file", StringComparison.Ordinal)
+        );
+        link.IsCut = true;
+
+        await caller.FailsAsync("PUT agent/maintenance?enable=true", 403, "does not know");
+    }
+
+    [Fact]
+    public async Task Spaces_around_a_token_take_no_place_among_the_known_rights()
+    {
+        await EnableAclsAsync();
+        var agent = await StartAgentAsync(RealConsul.ManagementToken);
+
+        foreach (var token in new[] { "", "%20", "%20%20", "anonymous", "%20anonymous%20" })
+        {
+            await agent.OkAsync("GET agent/services?token=" + token);
+        }
+
+        Assert.Equal(["", AclToken.DigestOf("")], Get<KnownRights>().GetVersions().Keys.Order(StringComparer.Ordinal));
+    }
+
+    [Fact]
+    public async Task An_outdated_instance_leaves_the_catalog_if_its_repair_is_denied()
+    {
+        await EnableAclsAsync();
+        var web = await CreateTokenAsync("service", "web");
+        var agent = await StartAgentAsync(await CreateTokenAsync("node", "app"));
+        await agent.WithToken(web).OkAsync(Register + """{"Name":"web","Port":81}""");
+        await DeleteTokenAsync(web);
+
+        await Root.OkAsync(
+            """PUT catalog/register {"Node":"app","SkipNodeUpdate":true,"Service":{"Service":"web","Port":80}}"""
+        );
+        await SyncAsync();
+
+        Assert.Empty(new CatalogView(Host.Store.View).ServicesOf("app"));
+    }
+
+    [Theory]
+    [InlineData("node", "app", "maintenance", "_node_maintenance")]
+    [InlineData("service", "web", "service/maintenance/web", "_service_maintenance:web")]
+    public async Task A_maintenance_outlasts_its_token(string resource, string name, string path, string check)
+    {
+        await EnableAclsAsync();
+        var admin = await CreateTokenAsync(resource, name);
+        var agent = await StartAgentAsync(RealConsul.ManagementToken);
+        await agent.WithToken(RealConsul.ManagementToken).OkAsync(Register + """{"Name":"web"}""");
+        await agent.WithToken(admin).OkAsync($"PUT agent/{path}?enable=true");
+        await DeleteTokenAsync(admin);
+
+        await Root.OkAsync($$"""PUT catalog/deregister {"Node":"app","CheckID":"{{check}}"}""");
+        await UntilAsync(Root, "health/service/web", check);
+        await Root.OkAsync("""PUT catalog/deregister {"Node":"app","ServiceID":"web"}""");
+        await UntilAsync(Root, "health/service/web", check);
+    }
+
     [Fact]
     [Trait("Suite", "Long")]
     public async Task An_agent_with_only_its_nodes_token_checks_a_service_on_loopback()

@@ -1,3 +1,5 @@
+using PaxosStore.Api.Consul.Agent;
+using PaxosStore.Api.Consul.Checks;
 using PaxosStore.Kv.Consul;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
@@ -134,6 +136,39 @@ public sealed class AgentHostTests : AgentTestBase
             Assert.Throws<IOException>(() => Build(options)).Message,
             StringComparison.Ordinal
         );
+    }
+
+    [Fact]
+    public async Task A_removal_and_a_maintenance_take_effect_although_the_disk_fails()
+    {
+        var agent = await StartAgentAsync();
+        await agent.OkAsync(Register + Web);
+        await agent.OkAsync(Register + """{"Name":"old"}""");
+        await Poll.RetryAsync(
+            () => Task.FromResult(Directory.CreateDirectory(Path.Combine(Data, "host.json.part"))),
+            e => e is IOException
+        );
+
+        await agent.FailsAsync("PUT agent/service/deregister/old", 500, "is in effect");
+        await agent.FailsAsync("PUT agent/service/maintenance/web?enable=true", 500, "is in effect");
+        await SyncAsync();
+
+        Assert.Equal("web", ListStoredServices());
+        Assert.Equal("[]", (await Server.OkAsync("GET health/service/web?passing")).Body);
+    }
+
+    [Fact]
+    public async Task A_check_id_has_a_limit_and_outputs_block_no_registration()
+    {
+        var agent = await StartAgentAsync(keepsData: false);
+        var longCheck = $$"""{"Name":"{{new string('a', 2049)}}","TTL":"1h"}""";
+        await agent.FailsAsync("PUT agent/check/register " + longCheck, 400, "too long");
+        await agent.OkAsync(Register + Web);
+
+        var result = new ProbeResult(CheckStatus.Passing, new string('a', 16 << 20));
+        Get<HostStore>().Update(state => state.WithResult("service:web", result, Get<HostStore>().Now));
+
+        await agent.OkAsync(Register + """{"Name":"db"}""");
     }
 
     private string ListStoredServices() =>

@@ -29,6 +29,9 @@ public abstract class AgentTestBase : IAsyncLifetime
 
     internal Uri SelectedServer => _agent!.Services.GetRequiredService<ServerSelector>().Current.Url;
 
+    internal T Get<T>()
+        where T : notnull => _agent!.Services.GetRequiredService<T>();
+
     public async Task InitializeAsync() => Host = await ConsulHost.StartAsync(runsChecks: true);
 
     public async Task DisposeAsync()

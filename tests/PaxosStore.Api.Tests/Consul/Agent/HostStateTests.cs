@@ -52,5 +52,19 @@ public sealed class HostStateTests
             state.Learn(entries, state, Seconds(2)).FindCheck("beat")!.Record.Status;
     }
 
+    [Fact]
+    public void A_result_that_does_not_fit_into_a_sync_holds_back_no_other()
+    {
+        CatalogCheck[] checks = [Web.Checks[0] with { Id = new string('a', 510_000) }, Web.Checks[0]];
+        var entries = new NodeEntries("", "", new([], []), [Web.Service!], [new(checks[0], 1), new(checks[1], 1)]);
+        var state = checks.Aggregate(HostState.Adopt(entries, Seconds(0)), (next, check) =>
+            next.WithResult(check.Id, Pass, Seconds(1))
+        );
+
+        var results = new CatalogDifference("app", state, entries).FindResults(includesOutputs: true);
+
+        Assert.Equal("beat", Assert.Single(results).Id);
+    }
+
     private static TimeSpan Seconds(int seconds) => TimeSpan.FromSeconds(seconds);
 }
