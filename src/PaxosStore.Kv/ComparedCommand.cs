@@ -97,7 +97,7 @@ public sealed record ComparedCommand(
                 // would be wrong for them.
                 if (
                     version.LiveAt(Revision)?.Value.Large is { } large
-                    && large == version.Value.Large
+                    && large.Equals(version.Value.Large)
                     && compared.FindOrder(large.Hash) is { } order
                 )
                 {

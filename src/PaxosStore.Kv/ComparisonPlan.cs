@@ -138,7 +138,7 @@ public sealed class ComparisonPlan
 
     private static StoredValue GetValue((Part Part, int Index) step) => step.Part.Versions[step.Index].Value;
 
-    private sealed record Part(int Index, ValueComparison Comparison, List<KeyVersion> Versions, byte[] Orders)
+    private sealed record Part(int Index, ValueComparison Comparison, KeyList Versions, byte[] Orders)
     {
         public ComparedRange ToRange()
         {

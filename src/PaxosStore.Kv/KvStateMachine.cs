@@ -18,6 +18,7 @@ public sealed class KvStateMachine
     private readonly ViewPins _pins = new();
     private readonly ByteWriter _counter = new(16, onlyCounts: true);
     private KvState _state;
+    private int _movers;
 
     /// <summary>True after the state has been installed in another state machine.</summary>
     private bool _isTransferred;
@@ -111,7 +112,7 @@ public sealed class KvStateMachine
         }
 
         using var measurement = Metering.Meter?.Invoke(MeteredWork.Batch);
-        var (workBefore, heldBefore) = (_state.Work, Store.Held);
+        var (workBefore, heldBefore, packedBefore) = (_state.Work, Store.Held, Store.PackingWork);
         var envelopes = Decode(batch.Commands);
 
         // Tests compare the batch's allocations with what it was charged. If this member loaded a snapshot in the
@@ -135,8 +136,9 @@ public sealed class KvStateMachine
         {
             var inputBytes = batch.Commands.Sum(command => (long)command.Length);
 
-            // Freeing compacted versions allocates too. Allow for that here, because the writes that created those
-            // versions have already paid for it.
+            // Freeing and packing compacted versions allocates too. Allow for that here, because the writes that
+            // created those versions have already paid for it.
+            measurement.Charge(Math.Max(0, Store.PackingWork - packedBefore) * Costs.VersionBytes);
             measurement.Charge(Math.Max(0, (heldBefore - Store.Held).MemoryBytes));
             measurement.Charge(inputBytes + reloadedBytes + ((_state.Work - workBefore) * Costs.BytesPerUnit));
             measurement.Check(envelopes.Select(envelope => envelope.Command.GetType().Name));
@@ -156,7 +158,7 @@ public sealed class KvStateMachine
             return false;
         }
 
-        Store.SetPins(_pins.GetRanges());
+        ReportReaders();
         if (!Store.NeedsTrim)
         {
             return false;
@@ -176,6 +178,15 @@ public sealed class KvStateMachine
     /// False for the member's own snapshot, which is never cancelled: the account reserves a second copy of the state.
     /// </param>
     public KvPin PinView(bool isOptional = true) => new(Memory, _pins, Watches, isOptional);
+
+    /// <summary>
+    /// Allows another thread to move the large values of the present view, until <see cref="EndMoves"/>. Call it on the
+    /// <see cref="Apply"/> thread, together with the pin of that view. Later states then follow each move.
+    /// </summary>
+    public void BeginMoves() => Interlocked.Increment(ref _movers);
+
+    /// <summary>Ends one <see cref="BeginMoves"/>, after its last move. Thread-safe.</summary>
+    public void EndMoves() => Interlocked.Decrement(ref _movers);
 
     /// <summary>
     /// Takes over the state of <paramref name="newer"/>, which must not be used afterwards. Call it only on the
@@ -261,6 +272,12 @@ public sealed class KvStateMachine
             _ => null,
         };
 
+    private void ReportReaders()
+    {
+        Store.SetPins(_pins.GetRanges());
+        Store.AreValuesMoving = Volatile.Read(ref _movers) > 0;
+    }
+
     private AppliedCommand[] Run(in LogBatch batch, CommandEnvelope[] envelopes)
     {
         _state.Slot = batch.Slot;
@@ -274,7 +291,7 @@ public sealed class KvStateMachine
         var awaitedJump = _state.Cluster.AwaitsRevisionJump;
         var firstEvent = Store.History.End;
         var compactedBefore = Store.CompactedBytes;
-        Store.SetPins(_pins.GetRanges());
+        ReportReaders();
         Store.BeginBatch(batch.WallClockUnixMs);
         _state.CommandInBatch = KvState.NoCommand;
         if (_state.Restore?.Deadline <= _state.LogTime)

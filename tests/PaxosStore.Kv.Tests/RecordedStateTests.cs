@@ -94,7 +94,7 @@ public class RecordedStateTests
 
     private static KvView LoadSnapshot(byte[] bytes)
     {
-        var detached = new List<LargeValue>();
+        var detached = new DetachedValues();
         using var reader = new KvSnapshotReader { Detached = detached };
         reader.Add(bytes);
         var values = new MemoryValues();

@@ -68,7 +68,7 @@ build_images() {
   ! grep -qsxF "$digest" "$work/images/digest" || return 0
   if [ ! -d "$work/debian" ]; then
     rm -rf "$work/debian.part"
-    unshare --mount debootstrap --variant=minbase bookworm "$work/debian.part"
+    unshare --mount debootstrap --variant=minbase trixie "$work/debian.part"
     rm -rf "$work"/debian.part/var/cache/apt/archives/*.deb "$work"/debian.part/usr/share/{doc,locale,man}/*
     mv "$work/debian.part" "$work/debian"
   fi
@@ -79,10 +79,10 @@ build_images() {
   container=$(image_tool from scratch)
   image_tool add "$container" "$work/debian" /
   image_tool config --env PATH=/usr/local/bin:/usr/sbin:/usr/bin --cmd 'sleep infinity' "$container"
-  image_tool commit --rm "$container" localhost/debian:12-slim
+  image_tool commit --rm "$container" localhost/debian:13-slim
   image_tool build --isolation chroot --pull-never --file "$repo/config/Dockerfile" --tag "localhost/paxosstore:$version" \
     "$work/images/context"
-  for image in debian:12-slim "paxosstore:$version"; do
+  for image in debian:13-slim "paxosstore:$version"; do
     image_tool push "localhost/$image" "docker-archive:$work/images/${image%:*}.tar:localhost/$image"
   done
   echo "$digest" >"$work/images/digest"

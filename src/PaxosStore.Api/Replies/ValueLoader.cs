@@ -148,7 +148,7 @@ internal static class ValueLoader
         {
             for (var i = _index?.GetValueOrDefault(value) ?? 0; i < _filled.Length; i++)
             {
-                if (_filled[i].Value == value)
+                if (_filled[i].Value.Equals(value))
                 {
                     return _filled[i].Buffer;
                 }

@@ -32,6 +32,7 @@ internal sealed class CatalogEdit
     private long _cachedBytes;
     private long _largestCachedBytes;
     private bool _isIncomplete;
+    private (long Count, long MemoryBytes) _deleted;
     private (long Id, string? Owner) _newSession;
 
     public CatalogEdit(KvState state)
@@ -67,6 +68,18 @@ internal sealed class CatalogEdit
 
     /// <summary>Returns why the staged changes must not be committed, or <see cref="KvErrorCode.None"/>.</summary>
     public KvErrorCode Validate() => _isIncomplete ? KvErrorCode.TooCostly : KvErrorCode.None;
+
+    /// <summary>Deletes the keys with a prefix, or makes the edit incomplete if they are too many.</summary>
+    public void DeleteTree(byte[] prefix)
+    {
+        if (_state?.Quota.TryAddDelete(KeyRange.Prefix(prefix), ref _deleted) == false)
+        {
+            _isIncomplete = true;
+            return;
+        }
+
+        Keys.KeysUnder(prefix).ForEach(Keys.Delete);
+    }
 
     /// <summary>Charges a record of the reply, because the member builds a reply in memory.</summary>
     public void ChargeReply(long bytes)

@@ -226,11 +226,7 @@ public sealed record ConsulKvOp(
     {
         if (Verb == ConsulVerb.DeleteTree)
         {
-            foreach (var found in edit.Keys.KeysUnder(key))
-            {
-                edit.Keys.Delete(found);
-            }
-
+            edit.DeleteTree(key);
             return null;
         }
 

@@ -466,7 +466,7 @@ public sealed partial class ChangeReader(KvView view, Caller? caller, ImmutableA
 
         public List<ILoadable<EntryState>> Entries { get; } = [];
 
-        public bool Visit(KeyVersion version)
+        public bool Visit(KeyVersion version, KeyReference reference)
         {
             if (end is not null && version.Key.AsSpan().SequenceCompareTo(end) >= 0)
             {

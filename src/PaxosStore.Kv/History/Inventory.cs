@@ -85,7 +85,7 @@ public static class Inventory
         Encoding.UTF8.GetString(name[..Math.Min(name.Length, MaxNameBytes)]);
 
     /// <summary>Descends while one longer prefix has most of the bytes.</summary>
-    private static Part Narrow(List<KeyVersion> keys, Part part)
+    private static Part Narrow(KeyList keys, Part part)
     {
         for (var depth = 1; depth < MaxDepth; depth++)
         {
@@ -97,7 +97,7 @@ public static class Inventory
     }
 
     /// <summary>Groups adjacent keys by their next level. A slash at the start of a level belongs to it.</summary>
-    private static IEnumerable<Part> Split(List<KeyVersion> keys, Part parent)
+    private static IEnumerable<Part> Split(KeyList keys, Part parent)
     {
         for (var start = parent.Start; start < parent.End; )
         {

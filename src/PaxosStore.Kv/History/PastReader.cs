@@ -136,7 +136,8 @@ internal sealed class PastReader
         var root = _view.Root;
         foreach (var version in page.Versions)
         {
-            root = KeyTree.Put(KeyTree.Remove(root, version.Key, RewindEdit), version, RewindEdit);
+            root = KeyTree.Put(root, version, RewindEdit);
+            version.Previous = null;
         }
 
         return (_view.WithRoot(root, revision), page.End);

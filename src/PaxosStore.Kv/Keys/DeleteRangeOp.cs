@@ -21,7 +21,7 @@ public sealed record DeleteRangeOp(KeyRange Range) : KvOp
 
     internal override KvErrorCode Validate(Transaction transaction)
     {
-        transaction.Reads.AddDelete();
+        transaction.ChargeDelete(Range);
         return KvErrorCode.None;
     }
 

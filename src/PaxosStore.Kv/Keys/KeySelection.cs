@@ -16,7 +16,7 @@ namespace PaxosStore.Kv.Keys;
 public sealed record KeySelection(IReadOnlyList<KeyValue> Kvs, bool More, long Count) : KvOpResult
 {
     /// <summary>The memory for each key, in a list that may have doubled its capacity.</summary>
-    public const int BytesPerKey = 16;
+    public const int BytesPerKey = 32;
 
     internal override KvOpResult Load(ILoadedValues values) => ToResult(budget: null).Load(values);
 
@@ -39,9 +39,9 @@ public sealed record KeySelection(IReadOnlyList<KeyValue> Kvs, bool More, long C
     }
 
     /// <summary>Shows the first versions of a list as records.</summary>
-    internal sealed class Records(List<KeyVersion> versions, int count, bool keysOnly) : IReadOnlyList<KeyValue>
+    internal sealed class Records(KeyList versions, int count, bool keysOnly) : IReadOnlyList<KeyValue>
     {
-        public List<KeyVersion> Versions => versions;
+        public KeyList Versions => versions;
 
         public int Count => count;
 

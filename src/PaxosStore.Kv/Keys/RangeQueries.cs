@@ -55,7 +55,7 @@ internal static class RangeQueries
         reader.Budget?.Charge(visits * KeySelection.BytesPerKey, visits * IReadBudget.VisitBytes);
         var collector = new Collector(op, count, unlimited: sorted);
         KeyTree.Walk(reader.Root, range, at, ref collector);
-        var versions = collector.Versions;
+        var versions = new KeyList(collector.Versions);
         if (!sorted)
         {
             return Limit(versions, op, count);
@@ -72,7 +72,7 @@ internal static class RangeQueries
     /// <summary>Sorts the candidates of a range, and applies its limit.</summary>
     public static KeySelection Sort(
         this MvccReader reader,
-        List<KeyVersion> versions,
+        KeyList versions,
         RangeOp op,
         long count,
         ILoadedValues loaded
@@ -82,15 +82,24 @@ internal static class RangeQueries
 
         // With a limit, this selects the first keys without sorting the others. One more key shows that some remain.
         var wanted = op.Limit is > 0 and < int.MaxValue ? (int)op.Limit + 1 : int.MaxValue;
-        var values =
-            op.Target == SortTarget.Value
-                ? versions.ToDictionary(version => version, version => version.Value.Load(loaded))
-                : null;
-        var order = new VersionOrder(op.Target, op.Order == SortOrder.Descend, values);
-        return Limit([.. versions.Order(order).Take(wanted)], op, count);
+        var descending = op.Order == SortOrder.Descend;
+        var sorted = op.Target switch
+        {
+            SortTarget.Version => versions.Sort(version => version.Version, order: null, descending, wanted),
+            SortTarget.Create => versions.Sort(version => version.CreateRevision, order: null, descending, wanted),
+            SortTarget.Mod => versions.Sort(version => version.ModRevision, order: null, descending, wanted),
+            SortTarget.Value => versions.Sort(
+                version => version.Value.Load(loaded),
+                ValueSorts.ByBytes,
+                descending,
+                wanted
+            ),
+            _ => descending ? versions.Reverse(wanted) : versions,
+        };
+        return Limit(sorted, op, count);
     }
 
-    private static KeySelection Limit(List<KeyVersion> versions, RangeOp op, long count)
+    private static KeySelection Limit(KeyList versions, RangeOp op, long count)
     {
         var more = op.Limit > 0 && versions.Count > op.Limit;
         var taken = more ? (int)op.Limit : versions.Count;
@@ -105,7 +114,7 @@ internal static class RangeQueries
         var collector = new Collector(scan, count, unlimited: false);
         var at = scan.Revision <= 0 ? MvccReader.LatestRevision : scan.Revision;
         KeyTree.Walk(reader.Root, scan.Range.ToInternal(), at, ref collector);
-        return collector.Versions;
+        return new KeyList(collector.Versions);
     }
 
     /// <summary>Returns whether a range visits no keys beyond its limit.</summary>
@@ -160,12 +169,12 @@ internal static class RangeQueries
         {
             _op = op;
             _maxCount = unlimited || op.Limit <= 0 || op.Limit >= count ? count : op.Limit + 1;
-            Versions = new List<KeyVersion>((int)(HasFilters(op) ? 0 : Math.Min(_maxCount, int.MaxValue)));
+            Versions = new List<KeyReference>((int)(HasFilters(op) ? 0 : Math.Min(_maxCount, int.MaxValue)));
         }
 
-        public List<KeyVersion> Versions { get; }
+        public List<KeyReference> Versions { get; }
 
-        public bool Visit(KeyVersion version)
+        public bool Visit(KeyVersion version, KeyReference reference)
         {
             if (_op.MaxModRevision != 0 && version.ModRevision > _op.MaxModRevision)
             {
@@ -187,7 +196,7 @@ internal static class RangeQueries
                 return true;
             }
 
-            Versions.Add(version);
+            Versions.Add(reference);
             return Versions.Count < _maxCount;
         }
     }
@@ -198,7 +207,7 @@ internal static class RangeQueries
 
         public bool Failed { get; private set; }
 
-        public bool Visit(KeyVersion version)
+        public bool Visit(KeyVersion version, KeyReference reference)
         {
             reader.ChargeVisits(1);
             Seen = true;
@@ -228,33 +237,5 @@ internal static class RangeQueries
                 CompareResult.Greater => order > 0,
                 _ => order < 0,
             };
-    }
-
-    /// <summary>Sorts range results by the target field, then by ascending key.</summary>
-    private sealed class VersionOrder(
-        SortTarget target,
-        bool descending,
-        Dictionary<KeyVersion, ReadOnlyMemory<byte>>? values
-    ) : IComparer<KeyVersion>
-    {
-        public int Compare(KeyVersion? x, KeyVersion? y)
-        {
-            var order = target switch
-            {
-                SortTarget.Version => x!.Version.CompareTo(y!.Version),
-                SortTarget.Create => x!.CreateRevision.CompareTo(y!.CreateRevision),
-                SortTarget.Mod => x!.ModRevision.CompareTo(y!.ModRevision),
-                SortTarget.Value => ValueOf(x!).SequenceCompareTo(ValueOf(y!)),
-                _ => x!.Key.AsSpan().SequenceCompareTo(y!.Key),
-            };
-            if (order == 0)
-            {
-                return x!.Key.AsSpan().SequenceCompareTo(y!.Key);
-            }
-
-            return descending ? -Math.Sign(order) : order;
-        }
-
-        private ReadOnlySpan<byte> ValueOf(KeyVersion version) => values![version].Span;
     }
 }

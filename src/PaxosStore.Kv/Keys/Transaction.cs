@@ -15,6 +15,7 @@ internal sealed class Transaction
     private readonly HistoryView _history;
     private Dictionary<TxnOp, bool>? _outcomes;
     private ReadMeter? _reads;
+    private (long Count, long MemoryBytes) _deleted;
     private long _comparedBytes;
     private int _grantedLeases;
 
@@ -82,6 +83,13 @@ internal sealed class Transaction
     {
         IsTooCostly |= _budget.IsExhausted;
         _budget.Charge(stored.Value.Length / Costs.WrittenBytesPerUnit);
+    }
+
+    /// <summary>Charges a delete before it runs; see <see cref="Quota.TryAddDelete"/>.</summary>
+    public void ChargeDelete(in KeyRange range)
+    {
+        Reads.AddDelete();
+        IsTooCostly |= _state?.Quota.TryAddDelete(range.ToInternal(), ref _deleted) == false;
     }
 
     /// <inheritdoc cref="ReadMeter.RecordLast"/>

@@ -15,7 +15,7 @@ namespace PaxosStore.Kv.Keys;
 /// </remarks>
 public static class ValueSorts
 {
-    private static readonly Comparer<ReadOnlyMemory<byte>> ByBytes = Comparer<ReadOnlyMemory<byte>>.Create(
+    internal static readonly Comparer<ReadOnlyMemory<byte>> ByBytes = Comparer<ReadOnlyMemory<byte>>.Create(
         static (x, y) => x.Span.SequenceCompareTo(y.Span)
     );
 
@@ -103,12 +103,12 @@ public static class ValueSorts
             : [];
 
         /// <summary>Gets the versions to sort, or null. The read of a single key has none.</summary>
-        private List<KeyVersion>? Candidates =>
+        private KeyList? Candidates =>
             result is KeySelection { Kvs: KeySelection.Records records } && op.SortsByValue() ? records.Versions : null;
 
         public void FindLargeValues(ref List<LargeValue>? found)
         {
-            foreach (var version in Candidates ?? [])
+            foreach (var version in Candidates ?? Enumerable.Empty<KeyVersion>())
             {
                 version.Value.FindLargeValues(ref found);
             }

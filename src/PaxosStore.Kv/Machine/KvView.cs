@@ -54,6 +54,7 @@ public sealed class KvView
         WallClockUnixMs = store.WallClockUnixMs;
         DataBytes = store.Data.Bytes;
         Held = store.Held;
+        Packing = store.Packing;
         HoldsCompacted = store.HoldsCompacted;
         Sessions = state.Sessions.Freeze();
         RetryClients = state.RetryClients.ById;
@@ -140,8 +141,8 @@ public sealed class KvView
     public long DataBytes { get; }
 
     /// <summary>
-    /// The size of all versions that this member holds. It can differ between members, which free compacted versions
-    /// independently.
+    /// The size of all versions that this member holds, as if none were packed. It can differ between members, which
+    /// free compacted versions independently.
     /// </summary>
     public Footprint Held { get; }
 
@@ -170,14 +171,16 @@ public sealed class KvView
     internal StagedRestore? Restore { get; }
 
     /// <summary>The memory of the state, and of the state of an unfinished restore.</summary>
-    public long MemoryBytes => SnapshotBytes + (Restore?.Offer.Size.MemoryBytes ?? 0);
+    public long MemoryBytes => Used.MemoryBytes + (Restore?.PieceOverhead + Restore?.Offer.Size.MemoryBytes ?? 0);
 
     /// <summary>An estimate of the size of a snapshot without its large values, which is usually too high.</summary>
-    public long SnapshotBytes => Used.MemoryBytes + (Restore?.PieceOverhead ?? 0);
+    public long SnapshotBytes => Used.MemoryBytes + Packing.SavedBytes + (Restore?.PieceOverhead ?? 0);
 
     /// <summary>The approximate size of the large values, with those of an unfinished restore.</summary>
     public long LargeBytes =>
-        Used.LargeBytes + (Restore is { } restore ? restore.ReceivedBytes + restore.LoadedBytes : 0);
+        Used.LargeBytes - Packing.SavedBytes + (Restore is { } restore ? restore.ReceivedBytes + restore.LoadedBytes : 0);
+
+    internal PackingCounts Packing { get; }
 
     internal MvccReader Reader => _reader;
 
@@ -282,7 +285,7 @@ public sealed class KvView
         version.ModRevision > CompactRevision ? Authors.GetValueOrDefault(version.AuthorId) : null;
 
     /// <inheritdoc cref="MvccReader.LiveUnder"/>
-    internal List<KeyVersion> Under(byte[] prefix) => _reader.LiveUnder(prefix);
+    internal KeyList Under(byte[] prefix) => _reader.LiveUnder(prefix);
 
     /// <summary>Checks that the caller may run <paramref name="command"/> in this state.</summary>
     public KvErrorCode Check(Caller? caller, KvCommand command) =>

@@ -130,6 +130,10 @@ internal readonly struct Quota(KvState state)
     /// <summary>The error for a command that has taken the store beyond a limit.</summary>
     public KvErrorCode Error => SharedFree.Bytes < 0 ? KvErrorCode.NoSpace : KvErrorCode.NoMemory;
 
+    /// <summary>The most that the state may take for a moment. A member can still load a snapshot of that.</summary>
+    private long MaxUsedMemoryBytes =>
+        Math.Max(Math.Min(Limit.MemoryBytes, long.MaxValue / 16) + Reserve.MemoryBytes, Live.MemoryBytes) / 4 * 9;
+
     private Footprint Limit => state.Cluster.Settings.Limit;
 
     private bool CompactsAutomatically => state.Cluster.Settings.Retention.IsAutomatic;
@@ -246,15 +250,43 @@ internal readonly struct Quota(KvState state)
     /// Compacts the oldest history if it exceeds what the data leaves free. The history may always use an eighth of
     /// each limit, so that watchers can keep up in a full store.
     /// </summary>
+    /// <remarks>
+    /// Without automatic compaction, the limits refuse writes instead. They can't refuse deletes, and a deleted key
+    /// takes four times the memory of a packed one. So such a store compacts too, before its members run out of memory.
+    /// </remarks>
     public void CompactUnderPressure()
     {
-        var max = Footprint.Max(Free, Limit.Select(static limit => limit / Costs.PartDivisor));
-        if (CompactsAutomatically && !History.IsWithin(max))
+        var max = CompactsAutomatically
+            ? Footprint.Max(Free, Limit.Select(static limit => limit / Costs.PartDivisor))
+            : new Footprint(long.MaxValue, MaxUsedMemoryBytes - Live.MemoryBytes);
+        if (!History.IsWithin(max) && (CompactsAutomatically || state.Store.Packing.Packed > 0))
         {
             // Compact to a little below the limit. Otherwise the next write would exceed it again, and every batch
             // would compact.
             state.Store.CompactToSize(max - Limit.Select(static limit => limit / Costs.CompactionMarginDivisor));
         }
+    }
+
+    /// <summary>Adds a range of internal keys to what one command deletes, and returns whether that fits.</summary>
+    /// <remarks>
+    /// Each deleted key stays in the history as an object, beside a tombstone. For a store of unpacked keys that at
+    /// most doubles the memory. For packed keys it quadruples it, so one delete could exhaust the heap of every member,
+    /// and again at each replay.
+    /// </remarks>
+    /// <param name="range">The range.</param>
+    /// <param name="deleted">The number and the memory of the keys that the command deletes.</param>
+    public bool TryAddDelete(in KeyRange range, ref (long Count, long MemoryBytes) deleted)
+    {
+        var (root, packed) = (state.Store.Root, state.Store.Packing.Packed);
+        if (packed == 0 || range.IsSingle)
+        {
+            return true;
+        }
+
+        deleted.Count += KeyTree.Count(root, range, MvccReader.LatestRevision);
+        deleted.MemoryBytes += KeyTree.Measure(root, range).MemoryBytes;
+        var growth = deleted.MemoryBytes + (2 * Costs.PackingSavesBytes * Math.Min(deleted.Count, packed));
+        return growth <= Math.Max(MaxUsedMemoryBytes - Used.MemoryBytes, WriteLimitBytes);
     }
 
     /// <summary>Returns whether a command may keep a growth, after which a limit has so much free space.</summary>

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Machine;
@@ -71,19 +72,21 @@ internal sealed record StagedRestore(RestoreOffer Offer, TimeSpan Deadline)
     public long PieceOverhead => (long)Pieces.Count * 2 * LargeValue.MinBytes;
 
     /// <summary>The large values that the loader has stored. They are local, and no snapshot holds them.</summary>
-    public ImmutableStack<LargeValue> Loaded { get; private init; } = [];
+    public IEnumerable<LargeValue> LoadedValues => FindValues(Loaded);
 
-    /// <summary>The size of <see cref="Loaded"/>.</summary>
+    /// <summary>The size of <see cref="LoadedValues"/>.</summary>
     public long LoadedBytes { get; private init; }
 
-    /// <summary>Moves the values that a loader has stored to <see cref="Loaded"/>.</summary>
+    private ImmutableStack<KeyEntry> Loaded { get; init; } = [];
+
+    /// <summary>Adds the values that a loader has stored to <see cref="LoadedValues"/>.</summary>
     public StagedRestore TakeValues(IRestoreLoader loader)
     {
-        var values = loader.TakeValues();
+        var entries = loader.TakeEntries();
         return this with
         {
-            Loaded = values.Aggregate(Loaded, static (loaded, value) => loaded.Push(value)),
-            LoadedBytes = LoadedBytes + values.Sum(static value => (long)value.Length),
+            Loaded = entries.Aggregate(Loaded, static (loaded, entry) => loaded.Push(entry)),
+            LoadedBytes = LoadedBytes + FindValues(entries).Sum(static value => (long)value.Length),
         };
     }
 
@@ -99,6 +102,9 @@ internal sealed record StagedRestore(RestoreOffer Offer, TimeSpan Deadline)
 
     public static StagedRestore ReadHead(ref ByteReader reader) =>
         new(RestoreOffer.Read(ref reader), new TimeSpan(reader.Signed()));
+
+    private static IEnumerable<LargeValue> FindValues(IEnumerable<KeyEntry> entries) =>
+        entries.SelectMany(KeyTree.Heads).Select(version => version.Value.Large).OfType<LargeValue>();
 }
 
 /// <summary>Builds the state of a <see cref="StagedRestore"/> piece by piece, to bound the work of each.</summary>
@@ -115,6 +121,6 @@ internal interface IRestoreLoader : IDisposable
     /// <exception cref="FormatException">The snapshot is damaged.</exception>
     void Add(ReadOnlySpan<byte> piece, IValueWriter? files);
 
-    /// <summary>Returns the values that it has given to the files since the last call.</summary>
-    IReadOnlyList<LargeValue> TakeValues();
+    /// <summary>Returns the versions and runs that it has built since the last call.</summary>
+    IReadOnlyList<KeyEntry> TakeEntries();
 }

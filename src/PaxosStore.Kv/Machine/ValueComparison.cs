@@ -13,7 +13,7 @@ internal readonly record struct ValueComparison(KeyRange Range, StoredValue Oper
     public bool MayNeedDisk => !IsEquality || Operand.Length >= LargeValue.MinBytes;
 
     /// <summary>Returns the live versions whose large values the comparison would read.</summary>
-    public List<KeyVersion> FindVersions(MvccReader reader)
+    public KeyList FindVersions(MvccReader reader)
     {
         var versions = reader.Live(Range);
         var (isEquality, length, hash) = (IsEquality, Operand.Length, IsEquality ? Operand.Hash : 0);

@@ -5,7 +5,8 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Kv.Mvcc;
 
 /// <summary>
-/// An entry of the key tree: a <see cref="KeyNode"/>, or the newest <see cref="KeyVersion"/> of a key.
+/// An entry of the key tree: a <see cref="KeyNode"/>, the newest <see cref="KeyVersion"/> of a key, or a
+/// <see cref="KeyRun"/>.
 /// </summary>
 internal abstract class KeyEntry(byte[] key)
 {
@@ -20,12 +21,18 @@ internal abstract class KeyEntry(byte[] key)
 
     /// <summary>The highest mod revision.</summary>
     public abstract long MaxModRevision { get; }
+
+    /// <summary>
+    /// Something in the entry is worth packing once this revision is compacted. It may be too low, and it is
+    /// <see cref="long.MaxValue"/> if all is packed.
+    /// </summary>
+    public abstract long UnpackedSince { get; }
 }
 
 /// <summary>
-/// A node of the persistent B+ tree of keys. A leaf holds the newest version of each key; a tombstone stays there until
-/// it is compacted. Nodes are copy-on-write: only the batch (edit) that created a node modifies it in place, so a
-/// published tree never changes. A node is never empty.
+/// A node of the persistent B+ tree of keys. A leaf holds the newest version of each key, alone or in a run; a
+/// tombstone stays there until it is compacted. Nodes are copy-on-write: only the batch (edit) that created a node
+/// modifies it in place, so a published tree never changes. A node is never empty.
 /// </summary>
 /// <remarks>
 /// To read the key of an entry, a search must follow two pointers, and in a large tree both miss the processor's cache.
@@ -48,6 +55,7 @@ internal sealed class KeyNode : KeyEntry
     private long _live;
     private Footprint _liveSize;
     private long _maxModRevision;
+    private long _unpackedSince;
 
     public KeyNode(ReadOnlySpan<KeyEntry> entries, long edit)
         : base(entries[0].Key)
@@ -67,9 +75,10 @@ internal sealed class KeyNode : KeyEntry
         _live = other._live;
         _liveSize = other._liveSize;
         _maxModRevision = other._maxModRevision;
+        _unpackedSince = other._unpackedSince;
     }
 
-    /// <summary>The children or versions, in key order.</summary>
+    /// <summary>The children, or the versions and runs, in key order.</summary>
     public ReadOnlySpan<KeyEntry> Entries => Slots[.._count];
 
     public override long Live => _live;
@@ -77,6 +86,8 @@ internal sealed class KeyNode : KeyEntry
     public override Footprint LiveSize => _liveSize;
 
     public override long MaxModRevision => _maxModRevision;
+
+    public override long UnpackedSince => _unpackedSince;
 
     private Span<KeyEntry> Slots => _entries;
 
@@ -113,22 +124,29 @@ internal sealed class KeyNode : KeyEntry
         return low - 1;
     }
 
-    /// <summary>Adds a version below this node, which the current edit must own.</summary>
+    /// <summary>Adds a version, or a run behind all keys, below this node. The current edit must own the node.</summary>
     /// <returns>The upper half of this node if it had to split, or null.</returns>
-    public KeyNode? Put(KeyVersion version, out Footprint growth)
+    public KeyNode? Put(KeyEntry entry, out Footprint growth)
     {
-        var index = IndexOf(version.Key);
+        var index = IndexOf(entry.Key);
+        var version = entry as KeyVersion;
+        if (version is not null && index >= 0 && Slots[index] is KeyRun run)
+        {
+            index = Cut(index, run, version);
+        }
+
         if (Slots[0] is KeyNode)
         {
             index = Math.Max(index, 0);
-            var upperHalf = OwnChild(index).Put(version, out growth);
+            var upperHalf = OwnChild(index).Put(entry, out growth);
             UpdateHint(index);
             if (upperHalf is not null)
             {
                 Insert(index + 1, upperHalf);
+                _unpackedSince = Math.Min(_unpackedSince, Math.Min(Slots[index].UnpackedSince, upperHalf.UnpackedSince));
             }
         }
-        else if (index >= 0 && Slots[index].Key.AsSpan().SequenceEqual(version.Key))
+        else if (version is not null && index >= 0 && Slots[index].Key.AsSpan().SequenceEqual(version.Key))
         {
             version.Key = Slots[index].Key;
             version.Previous = (KeyVersion)Slots[index];
@@ -137,15 +155,49 @@ internal sealed class KeyNode : KeyEntry
         }
         else
         {
-            Insert(index + 1, version);
-            growth = version.LiveSize;
+            Insert(index + 1, entry);
+            growth = entry.LiveSize;
         }
 
         Key = Slots[0].Key;
-        _live += version.Live - (version.Previous?.Live ?? 0);
+        _live += entry.Live - (version?.Previous?.Live ?? 0);
         _liveSize += growth;
-        _maxModRevision = Math.Max(_maxModRevision, version.ModRevision);
-        return _count == Capacity ? Split() : null;
+        _maxModRevision = Math.Max(_maxModRevision, entry.MaxModRevision);
+
+        // A tombstone counts too, because it may have cut a run.
+        _unpackedSince = Math.Min(_unpackedSince, entry.MaxModRevision);
+        return _count >= Capacity ? Split() : null;
+    }
+
+    /// <summary>Packs the keys from before a revision in the first leaves that have some. No sum changes.</summary>
+    /// <param name="revision">The compact revision.</param>
+    /// <param name="builder">An empty builder.</param>
+    /// <param name="leaves">The number of leaves that it may still pack.</param>
+    public void Pack(long revision, KeyRun.Builder builder, ref long leaves)
+    {
+        if (Slots[0] is not KeyNode)
+        {
+            PackLeaf(revision, builder);
+            leaves--;
+            return;
+        }
+
+        for (var index = 0; index < _count && leaves > 0; )
+        {
+            if (Slots[index].UnpackedSince >= revision)
+            {
+                index++;
+                continue;
+            }
+
+            OwnChild(index).Pack(revision, builder, ref leaves);
+            MergeIfSmall(index);
+
+            // A merge may have brought two short runs together, also in the child before this one.
+            index = Math.Max(0, index - 1);
+        }
+
+        Summarize();
     }
 
     /// <summary>Removes the key whose newest version is <paramref name="head"/>. The edit must own this node.</summary>
@@ -176,24 +228,91 @@ internal sealed class KeyNode : KeyEntry
             Summarize();
         }
 
+        // The key may have stood between two runs.
+        for (var i = Math.Max(0, index - 1); i <= index && i < _count; i++)
+        {
+            _unpackedSince = Math.Min(_unpackedSince, GetUnpackedSince(i));
+        }
+
         return true;
     }
 
-    /// <summary>Replaces the newest version of a key with the one before it. The edit must own this node.</summary>
-    public void Revert(KeyVersion head)
+    /// <summary>Replaces the newest version of a key, which is in no run. The edit must own this node.</summary>
+    public void Replace(KeyVersion head)
     {
         var index = IndexOf(head.Key);
         if (Slots[index] is KeyNode)
         {
-            OwnChild(index).Revert(head);
+            OwnChild(index).Replace(head);
         }
         else
         {
-            Slots[index] = head.Previous!;
+            Slots[index] = head;
         }
 
         Summarize();
     }
+
+    /// <summary>Takes a key out of a run, and returns the index of the last entry at or before that key.</summary>
+    private int Cut(int index, KeyRun run, KeyVersion version)
+    {
+        // The run begins at or before the key, so one of the first two parts exists, and has the run's first key.
+        var (lower, own, upper) = run.Cut(version.Key, version.ModRevision);
+        Slots[index] = (KeyEntry?)lower ?? own!;
+        if (lower is not null && own is not null)
+        {
+            Insert(++index, own);
+        }
+
+        if (upper is not null)
+        {
+            Insert(index + 1, upper);
+        }
+
+        return index;
+    }
+
+    /// <summary>Joins neighbors greedily, so two neighboring runs always have more keys than fit into one.</summary>
+    private void PackLeaf(long revision, KeyRun.Builder builder)
+    {
+        var count = 0;
+        for (var start = 0; start < _count; )
+        {
+            var end = start;
+            for (var keys = 0L; end < _count && IsCompacted(Slots[end]); end++)
+            {
+                keys += Slots[end].Live;
+                if (keys > KeyRun.MaxKeys)
+                {
+                    break;
+                }
+            }
+
+            if (end <= start + 1 && Slots[start].UnpackedSince >= revision)
+            {
+                Slots[count++] = Slots[start++];
+                continue;
+            }
+
+            while (start < end)
+            {
+                builder.Add(Slots[start++]);
+            }
+
+            Slots[count++] = builder.Build();
+        }
+
+        Truncate(count);
+        RebuildHints();
+        Summarize();
+
+        bool IsCompacted(KeyEntry entry) => entry is KeyRun || entry.UnpackedSince < revision;
+    }
+
+    private long GetUnpackedSince(int index) =>
+        Entries[index..] is [KeyRun run, KeyRun next, ..] && run.Live + next.Live <= KeyRun.MaxKeys
+            ? 0
+            : Slots[index].UnpackedSince;
 
     private KeyNode Child(int index) => (KeyNode)Slots[index];
 
@@ -268,8 +387,11 @@ internal sealed class KeyNode : KeyEntry
         _live = 0;
         _liveSize = default;
         _maxModRevision = 0;
-        foreach (var entry in Entries)
+        _unpackedSince = long.MaxValue;
+        for (var i = 0; i < _count; i++)
         {
+            var entry = Slots[i];
+            _unpackedSince = Math.Min(_unpackedSince, GetUnpackedSince(i));
             _live += entry.Live;
             _liveSize += entry.LiveSize;
             _maxModRevision = Math.Max(_maxModRevision, entry.MaxModRevision);
@@ -315,13 +437,14 @@ internal sealed class KeyNode : KeyEntry
         }
     }
 
-    [InlineArray(Capacity)]
+    // A cut adds two entries before the node splits.
+    [InlineArray(Capacity + 1)]
     private struct HintArray
     {
         private uint _first;
     }
 
-    [InlineArray(Capacity)]
+    [InlineArray(Capacity + 1)]
     private struct EntryArray
     {
         private KeyEntry _first;

@@ -7,7 +7,9 @@ namespace PaxosStore.Kv.Mvcc;
 internal interface IKeyVisitor
 {
     /// <summary>Visits one live version; returns false to end the walk.</summary>
-    bool Visit(KeyVersion version);
+    /// <param name="version">The version.</param>
+    /// <param name="reference">What to keep of it in a long list.</param>
+    bool Visit(KeyVersion version, KeyReference reference);
 }
 
 /// <summary>Operations on the tree of keys. Keys are ordered by unsigned bytes, and an empty tree is null.</summary>
@@ -17,12 +19,12 @@ internal static class KeyTree
     private interface IEntryVisitor
     {
         /// <summary>
-        /// Handles a subtree that lies completely in the range. Returns false if its entries must be visited instead.
+        /// Handles a subtree or a run that lies completely in the range. Returns false if its keys must be visited.
         /// </summary>
-        bool TryTake(KeyNode node);
+        bool TryTake(KeyEntry entry);
 
         /// <summary>Handles the newest version of a key; returns false to end the walk.</summary>
-        bool Visit(KeyVersion head);
+        bool Visit(KeyVersion head, KeyReference reference);
     }
 
     /// <summary>Returns the latest version of <paramref name="key"/>, which may be a tombstone.</summary>
@@ -35,37 +37,54 @@ internal static class KeyTree
             entry = index < 0 ? null : node.Entries[index];
         }
 
-        return entry is KeyVersion head && key.SequenceEqual(head.Key) ? head : null;
+        return entry switch
+        {
+            KeyVersion head when key.SequenceEqual(head.Key) => head,
+            KeyRun run => run.Find(key),
+            _ => null,
+        };
     }
 
+    /// <summary>Returns whether a version that was read from a tree is the newest of its key there.</summary>
+    public static bool IsHead(KeyNode? root, KeyVersion version) =>
+        version.IsTemporary || Find(root, version.Key) == version;
+
     /// <summary>
-    /// Adds a new <paramref name="version"/> at the head of its key's version chain, and reuses the existing key bytes.
+    /// Adds a new version at the head of its key's version chain, and reuses the existing key bytes. Or adds a run
+    /// whose keys follow all others.
     /// </summary>
-    public static KeyNode Put(KeyNode? root, KeyVersion version, long edit)
+    public static KeyNode Put(KeyNode? root, KeyEntry entry, long edit)
     {
         if (root is null)
         {
-            return new KeyNode([version], edit);
+            return new KeyNode([entry], edit);
         }
 
         root = root.OwnedBy(edit);
-        return root.Put(version, out _) is { } upperHalf ? new KeyNode([root, upperHalf], edit) : root;
+        return root.Put(entry, out _) is { } upperHalf ? new KeyNode([root, upperHalf], edit) : root;
     }
 
     /// <summary>Undoes the <see cref="Put"/> of <paramref name="head"/>, the newest version of its key.</summary>
-    public static KeyNode? Revert(KeyNode root, KeyVersion head, long edit)
-    {
-        if (head.Previous is null)
-        {
-            return Remove(root, head.Key, edit);
-        }
+    public static KeyNode? Revert(KeyNode root, KeyVersion head, long edit) =>
+        head.Previous is { } previous ? Replace(root, previous, edit) : Remove(root, head.Key, edit);
 
+    /// <summary>Makes a version the newest of its key, which must exist and must not be packed.</summary>
+    public static KeyNode Replace(KeyNode root, KeyVersion head, long edit)
+    {
         root = root.OwnedBy(edit);
-        root.Revert(head);
+        root.Replace(head);
         return root;
     }
 
-    /// <summary>Removes <paramref name="key"/> from the tree.</summary>
+    /// <summary>Packs the keys from before the compact revision, in at most so many leaves.</summary>
+    public static KeyNode Pack(KeyNode root, long compactRevision, KeyRun.Builder builder, long leaves, long edit)
+    {
+        root = root.OwnedBy(edit);
+        root.Pack(compactRevision, builder, ref leaves);
+        return Shorten(root);
+    }
+
+    /// <summary>Removes <paramref name="key"/>, which must not be packed, from the tree.</summary>
     public static KeyNode? Remove(KeyNode? root, ReadOnlySpan<byte> key, long edit)
     {
         if (Find(root, key) is not { } head)
@@ -74,17 +93,7 @@ internal static class KeyTree
         }
 
         root = root!.OwnedBy(edit);
-        if (!root.Remove(head))
-        {
-            return null;
-        }
-
-        while (root.Entries is [KeyNode only])
-        {
-            root = only;
-        }
-
-        return root;
+        return root.Remove(head) ? Shorten(root) : null;
     }
 
     /// <summary>
@@ -149,7 +158,7 @@ internal static class KeyTree
     }
 
     /// <summary>Enumerates the newest version of every key, tombstones too, in key order.</summary>
-    public static IEnumerable<KeyVersion> Heads(KeyNode? root)
+    public static IEnumerable<KeyVersion> Heads(KeyEntry? root)
     {
         var pending = new Stack<KeyEntry?>([root]);
         while (pending.TryPop(out var entry))
@@ -157,6 +166,13 @@ internal static class KeyTree
             if (entry is KeyVersion head)
             {
                 yield return head;
+            }
+            else if (entry is KeyRun run)
+            {
+                foreach (var version in run)
+                {
+                    yield return version;
+                }
             }
             else if (entry is KeyNode node)
             {
@@ -168,6 +184,8 @@ internal static class KeyTree
         }
     }
 
+    private static KeyNode Shorten(KeyNode root) => root.Entries is [KeyNode only] ? Shorten(only) : root;
+
     private static bool Traverse<TVisitor>(KeyNode? root, in KeyRange range, ref TVisitor visitor)
         where TVisitor : struct, IEntryVisitor, allows ref struct
     {
@@ -176,7 +194,7 @@ internal static class KeyTree
             return root is null || Traverse(root, range.Start.Span, end.Span, ref visitor);
         }
 
-        return Find(root, range.Start.Span) is not { } head || visitor.Visit(head);
+        return Find(root, range.Start.Span) is not { } head || visitor.Visit(head, new KeyReference(head));
     }
 
     /// <summary>
@@ -203,10 +221,32 @@ internal static class KeyTree
         {
             var lower = i == first ? start : default;
             var upper = i == last ? end : default;
-            var continues = entries[i] is KeyNode child
-                ? Traverse(child, lower, upper, ref visitor)
-                : !IsBetween(entries[i], lower, upper) || visitor.Visit((KeyVersion)entries[i]);
+            var continues = entries[i] switch
+            {
+                KeyVersion head => !IsBetween(head, lower, upper) || visitor.Visit(head, new KeyReference(head)),
+                KeyRun run => Traverse(lower.IsEmpty && upper.IsEmpty ? run : run.Slice(lower, upper), ref visitor),
+                var child => Traverse((KeyNode)child, lower, upper, ref visitor),
+            };
             if (!continues)
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+
+    private static bool Traverse<TVisitor>(KeyRun? run, ref TVisitor visitor)
+        where TVisitor : struct, IEntryVisitor, allows ref struct
+    {
+        if (run is null || visitor.TryTake(run))
+        {
+            return true;
+        }
+
+        for (var cursor = run.GetEnumerator(); cursor.MoveNext(); )
+        {
+            if (!visitor.Visit(cursor.Current, new KeyReference(run, cursor.Position)))
             {
                 return false;
             }
@@ -223,14 +263,14 @@ internal static class KeyTree
     {
         public long Count { get; private set; }
 
-        public bool TryTake(KeyNode node)
+        public bool TryTake(KeyEntry entry)
         {
-            var isUnchanged = node.MaxModRevision <= revision;
-            Count += isUnchanged ? node.Live : 0;
+            var isUnchanged = entry.MaxModRevision <= revision;
+            Count += isUnchanged ? entry.Live : 0;
             return isUnchanged;
         }
 
-        public bool Visit(KeyVersion head)
+        public bool Visit(KeyVersion head, KeyReference reference)
         {
             budget?.Charge(0, IReadBudget.VisitBytes);
             Count += head.LiveAt(revision) is null ? 0 : 1;
@@ -242,11 +282,9 @@ internal static class KeyTree
     {
         public Footprint Size { get; private set; }
 
-        public bool TryTake(KeyNode node) => Take(node);
+        public bool Visit(KeyVersion head, KeyReference reference) => TryTake(head);
 
-        public bool Visit(KeyVersion head) => Take(head);
-
-        private bool Take(KeyEntry entry)
+        public bool TryTake(KeyEntry entry)
         {
             Size += entry.LiveSize;
             return true;
@@ -257,11 +295,9 @@ internal static class KeyTree
     {
         public long Revision { get; private set; }
 
-        public bool TryTake(KeyNode node) => Take(node);
+        public bool Visit(KeyVersion head, KeyReference reference) => TryTake(head);
 
-        public bool Visit(KeyVersion head) => Take(head);
-
-        private bool Take(KeyEntry entry)
+        public bool TryTake(KeyEntry entry)
         {
             Revision = Math.Max(Revision, entry.MaxModRevision);
             return true;
@@ -274,9 +310,9 @@ internal static class KeyTree
 
         public List<long> Revisions { get; } = [];
 
-        public readonly bool TryTake(KeyNode node) => node.MaxModRevision < from;
+        public readonly bool TryTake(KeyEntry entry) => entry.MaxModRevision < from;
 
-        public bool Visit(KeyVersion head)
+        public bool Visit(KeyVersion head, KeyReference reference)
         {
             for (var version = head; ++_visits <= maxVisits; version = version.Previous)
             {
@@ -300,8 +336,8 @@ internal static class KeyTree
         public readonly TVisitor Visitor => _visitor;
 
         // A subtree of old tombstones has nothing to visit.
-        public readonly bool TryTake(KeyNode node) => node.Live == 0 && node.MaxModRevision <= revision;
+        public readonly bool TryTake(KeyEntry entry) => entry.Live == 0 && entry.MaxModRevision <= revision;
 
-        public bool Visit(KeyVersion head) => head.LiveAt(revision) is not { } version || _visitor.Visit(version);
+        public bool Visit(KeyVersion head, KeyReference reference) => head.LiveAt(revision) is not { } version || _visitor.Visit(version, version == head ? reference : new KeyReference(version));
     }
 }

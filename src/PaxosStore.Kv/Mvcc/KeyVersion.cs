@@ -21,6 +21,8 @@ internal sealed class KeyVersion : KeyEntry
 
     public override long MaxModRevision => ModRevision;
 
+    public override long UnpackedSince => IsTombstone ? long.MaxValue : ModRevision;
+
     public KeySpace Space => (KeySpace)Key[0];
 
     public ReadOnlyMemory<byte> Name => Key.AsMemory(1);
@@ -42,6 +44,20 @@ internal sealed class KeyVersion : KeyEntry
     public long Lease { get; set; }
 
     public bool IsTombstone { get; }
+
+    /// <summary>Whether a <see cref="KeyRun"/> has made this object for one reader. Another read gets another.</summary>
+    public bool IsTemporary { get; set; }
+
+    /// <summary>Whether it is the newest version of its key, as an event. Only the apply thread uses it.</summary>
+    public bool IsNewestEvent { get; set; }
+
+    /// <summary>
+    /// Whether it is packed after its compaction. A lease holds the bytes of its keys anyway, and the catalog is small
+    /// and decoded by most of its commands.
+    /// </summary>
+    public bool IsPackable =>
+        this is { IsTombstone: false, Lease: 0, Space: not KeySpace.Catalog, Key.Length: <= Costs.MaxPackedKeyBytes }
+        && (IsLarge || Value.Length <= Costs.MaxPackedValueBytes);
 
     /// <summary>
     /// The author in the <see cref="AuthorTable"/>; without meaning once this version is compacted. It fits into the
@@ -69,14 +85,27 @@ internal sealed class KeyVersion : KeyEntry
     }
 
     /// <summary>The <see cref="StateHash"/> of the finished version; 0 for a tombstone.</summary>
-    public UInt128 Hash { get; set; }
+    public UInt128 Hash
+    {
+        get => field != 0 || IsTombstone ? field : StateHash.Of(this);
+        set;
+    }
 
-    /// <summary>This version's contribution to the size of the data while it is the latest version.</summary>
-    public override Footprint LiveSize => IsTombstone ? default : Size;
+    /// <summary>
+    /// This version's contribution to the size of the data while it is the latest version. A packable one counts as
+    /// packed, and until its compaction the history counts the rest.
+    /// </summary>
+    public override Footprint LiveSize =>
+        IsTombstone ? default
+        : IsPackable ? PackedSizeOf(Key, Value.Length)
+        : Size;
 
-    /// <summary>The size of this version, also as a tombstone or in the history.</summary>
-    public Footprint Size =>
-        new(SizeOf(Key, Value), IsLarge ? Key.Length + Costs.VersionBytes + Costs.LargeValueBytes : SizeOf(Key, Value));
+    /// <summary>The size of this version as an object, also as a tombstone or in the history.</summary>
+    public Footprint Size => UnpackedSizeOf(Key, Value.Length);
+
+    /// <summary>Returns the size of a packed key with a value of some length.</summary>
+    public static Footprint PackedSizeOf(ReadOnlySpan<byte> key, int length) =>
+        UnpackedSizeOf(key, length) - new Footprint(0, Costs.PackingSavesBytes);
 
     /// <summary>Returns the <see cref="Footprint.Bytes"/> of a version with this internal key and this value.</summary>
     public static long SizeOf(byte[] key, StoredValue value) => (long)key.Length + value.Length + Costs.VersionBytes;
@@ -85,7 +114,7 @@ internal sealed class KeyVersion : KeyEntry
     /// Returns whether a value may leave memory. Commands decode the records of the other key spaces, and must not wait
     /// for a disk.
     /// </summary>
-    public static bool IsLargeValue(byte[] key, int length) =>
+    public static bool IsLargeValue(ReadOnlySpan<byte> key, int length) =>
         length >= LargeValue.MinBytes && key[0] == (byte)KeySpace.User;
 
     /// <summary>Returns a value for a key that is safe to retain, and gives a large one to the files.</summary>
@@ -109,6 +138,10 @@ internal sealed class KeyVersion : KeyEntry
     /// <param name="dropValue">Whether to omit the value.</param>
     public KeyValue ToKeyValue(bool dropValue = false) =>
         new(Name, dropValue ? default : Value, CreateRevision, ModRevision, Version, Lease);
+
+    private static Footprint UnpackedSizeOf(ReadOnlySpan<byte> key, int length) =>
+        Footprint.InMemory(key.Length + Costs.VersionBytes)
+        + new Footprint(length, IsLargeValue(key, length) ? Costs.LargeValueBytes : length);
 }
 
 /// <summary>Consul's per-key metadata. Writes through the etcd API preserve it.</summary>

@@ -59,30 +59,30 @@ internal readonly record struct MvccReader(KeyNode? Root, long Revision, long Co
     }
 
     /// <summary>The live versions of <paramref name="range"/> in the newest state, in key order.</summary>
-    public List<KeyVersion> Live(in KeyRange range) => LiveAt(range.ToInternal(), LatestRevision);
+    public KeyList Live(in KeyRange range) => LiveAt(range.ToInternal(), LatestRevision);
 
     /// <summary>Returns the first versions in a range of internal keys that are live at a revision.</summary>
-    public List<KeyVersion> LiveAt(in KeyRange inner, long revision, int limit = int.MaxValue)
+    public KeyList LiveAt(in KeyRange inner, long revision, int limit = int.MaxValue)
     {
         var collector = new LiveCollector(this, limit);
         KeyTree.Walk(Root, inner, revision, ref collector);
-        return collector.Versions;
+        return new KeyList(collector.Versions);
     }
 
     /// <summary>Returns the live versions whose internal keys start with <paramref name="prefix"/>.</summary>
-    public List<KeyVersion> LiveUnder(byte[] prefix) => LiveAt(KeyRange.Prefix(prefix), LatestRevision);
+    public KeyList LiveUnder(byte[] prefix) => LiveAt(KeyRange.Prefix(prefix), LatestRevision);
 
     /// <summary>Counts the live internal keys with a prefix, in logarithmic time.</summary>
     public long CountUnder(byte[] prefix) => KeyTree.Count(Root, KeyRange.Prefix(prefix), LatestRevision);
 
     private readonly struct LiveCollector(MvccReader reader, int limit) : IKeyVisitor
     {
-        public List<KeyVersion> Versions { get; } = [];
+        public List<KeyReference> Versions { get; } = [];
 
-        public bool Visit(KeyVersion version)
+        public bool Visit(KeyVersion version, KeyReference reference)
         {
             reader.ChargeVisits(1);
-            Versions.Add(version);
+            Versions.Add(reference);
             return Versions.Count < limit;
         }
     }

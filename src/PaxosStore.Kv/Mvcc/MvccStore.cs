@@ -29,7 +29,12 @@ internal sealed class MvccStore
     // more than twice that size, so a steady writer cannot add versions faster than they are freed.
     private const int WrittenBytesPerTrim = 64;
 
+    // A batch packs this many leaves, and one more for each 128 bytes that the batch before it has written.
+    private const int MinPackedLeaves = 128;
+
     private readonly PinnedVersions _pinned = new();
+    private readonly KeyRun.Builder _builder = new();
+    private PackingCounts _packing;
     private long _writing;
     private long _unitsAtLastTrim;
     private long _otherUnits;
@@ -91,14 +96,26 @@ internal sealed class MvccStore
     /// <summary>The sum of <see cref="ExemptGrowth.GetTimerBytes"/> over all live keys.</summary>
     public long TimerBytes { get; private set; }
 
-    /// <summary>The size of all versions that this member holds.</summary>
+    /// <summary>The size of all versions that this member holds, as if none were packed.</summary>
     public Footprint Held { get; private set; }
 
     /// <summary>
-    /// The size of the old versions that are still readable, and of the authors. Unlike <see cref="Held"/>, it
-    /// is equal on all nodes.
+    /// The size that a compaction of all history would free: the old versions that are still readable, the authors, and
+    /// what the new versions save once they are packed. Unlike <see cref="Held"/>, it is equal on all nodes.
     /// </summary>
-    public Footprint Superseded => _supersededVersions + Footprint.InMemory(Authors.Bytes);
+    public Footprint Superseded => _supersededVersions + Footprint.InMemory(Authors.Bytes) + _packing.HistorySize;
+
+    /// <inheritdoc cref="PackingCounts"/>
+    public PackingCounts Packing => _packing;
+
+    /// <summary>Whether <see cref="BeginBatch"/> must pack no key; see <see cref="PackedLocations"/>.</summary>
+    public bool AreValuesMoving { get; set; }
+
+    /// <summary>The number of times that this member has packed a key.</summary>
+    public long PackingWork => _builder.BuiltKeys;
+
+    /// <summary>Receives the runs and versions that a snapshot adds; or null.</summary>
+    public List<KeyEntry>? Restored { get; set; }
 
     /// <summary>
     /// The size of the tombstones at the compact revision. They stay until the next compaction, because a watcher may
@@ -139,8 +156,10 @@ internal sealed class MvccStore
     /// <summary>Whether compacted versions are still in memory.</summary>
     public bool HoldsCompacted => History.NeedsUnlink(CompactRevision) || !_pinned.IsEmpty;
 
-    /// <summary>Whether <see cref="BeginBatch"/> can free compacted history.</summary>
-    public bool NeedsTrim => History.NeedsUnlink(CompactRevision) || _pinned.HasReleased;
+    /// <summary>Whether <see cref="BeginBatch"/> can free compacted history, or pack keys.</summary>
+    public bool NeedsTrim => History.NeedsUnlink(CompactRevision) || _pinned.HasReleased || NeedsPacking;
+
+    private bool NeedsPacking => !AreValuesMoving && Root?.UnpackedSince < CompactRevision;
 
     /// <summary>Sets the revisions that pinned views read. Call it before each <see cref="BeginBatch"/>.</summary>
     public void SetPins(ImmutableArray<PinnedRange> ranges) => _pinned.SetRanges(ranges);
@@ -195,7 +214,7 @@ internal sealed class MvccStore
         _maxPutBytes = maxPutBytes;
         _savedEnd = History.End;
         Prefixes.Save();
-        return new Savepoint(Revision, Data, CatalogBytes, TimerBytes, Held, _supersededVersions, Sum, Leases.Save());
+        return new Savepoint(Revision, Data, CatalogBytes, TimerBytes, Held, _supersededVersions, _packing, Sum, Leases.Save());
     }
 
     /// <summary>Undoes all changes to keys and leases since <see cref="Save"/>. Their work stays counted.</summary>
@@ -210,6 +229,7 @@ internal sealed class MvccStore
         {
             var undone = History.RemoveLast();
             Root = KeyTree.Revert(Root!, undone, Edit);
+            undone.Previous?.IsNewestEvent = true;
             Activity = Activity.Add(undone, -1);
         }
 
@@ -220,6 +240,7 @@ internal sealed class MvccStore
         Prefixes.RollBack();
         Held = saved.Held;
         _supersededVersions = saved.SupersededVersions;
+        _packing = saved.Packing;
         Sum = saved.Sum;
         Leases.RollBack(saved.Leases);
     }
@@ -256,6 +277,7 @@ internal sealed class MvccStore
             CreatedAtUnixMs = WallClockUnixMs,
             ModifiedAtUnixMs = WallClockUnixMs,
             Attributes = attributes,
+            IsNewestEvent = true,
         };
         Root = KeyTree.Put(Root, version, Edit);
         var previous = version.Previous is { IsTombstone: false } live ? live : null;
@@ -358,8 +380,15 @@ internal sealed class MvccStore
             )
         );
         var before = Superseded;
-        foreach (var version in Uncompacted(through: revision))
+        foreach (var version in Events(CompactRevision, through: revision))
         {
+            // A watcher may start at the compact revision, so the versions of that revision stay objects.
+            _packing -= version.ModRevision < revision ? PackingCounts.OfCompacting(version) : default;
+            if (version.ModRevision == CompactRevision)
+            {
+                continue;
+            }
+
             _supersededVersions -= SupersededBy(version);
             Authors.Release(version);
             _otherUnits++;
@@ -379,11 +408,24 @@ internal sealed class MvccStore
     /// <summary>Compacts one revision, and as many more as reduce <see cref="Superseded"/> to a size.</summary>
     public void CompactToSize(Footprint max)
     {
-        var remaining = Superseded;
-        foreach (var version in Uncompacted(through: Revision))
+        if (Revision == CompactRevision)
         {
+            return;
+        }
+
+        var (remaining, packing) = (Superseded - _packing.HistorySize, _packing);
+        foreach (var version in Events(CompactRevision, through: Revision))
+        {
+            // This takes the versions of the new compact revision for packed. Otherwise no compaction would suffice
+            // after one large write, and the older history would stay.
+            packing -= PackingCounts.OfCompacting(version);
+            if (version.ModRevision == CompactRevision)
+            {
+                continue;
+            }
+
             remaining -= SupersededBy(version) + Footprint.InMemory(Authors.BytesFreedBy(version));
-            if (remaining.IsWithin(max))
+            if ((remaining + packing.HistorySize).IsWithin(max))
             {
                 Compact(version.ModRevision);
                 EarlyCompactRevision = CompactRevision;
@@ -393,18 +435,34 @@ internal sealed class MvccStore
     }
 
     /// <summary>
-    /// Adds a version that was live at the compact revision. These come before all events, one per key.
+    /// Adds a version that was live at the compact revision. These come before all events, in key order. They are packed
+    /// at once, so that a member needs no more memory to load a state than to hold it.
     /// </summary>
     public void RestoreBase(KeyVersion version)
     {
-        Root = KeyTree.Put(Root, version, Edit);
         Count(version, previous: null);
+        _builder.Add(version);
+        if (_builder.Count == KeyRun.MaxKeys)
+        {
+            EndRun();
+        }
+    }
+
+    /// <summary>Puts the versions of <see cref="RestoreBase"/> into the tree that are not there yet.</summary>
+    public void EndRun()
+    {
+        if (_builder.Count > 0)
+        {
+            Restore(_builder.Build());
+        }
     }
 
     /// <summary>Adds the next event of the history. Only one above the compact revision may have an author.</summary>
     public void RestoreEvent(KeyVersion version, Author? author)
     {
-        Root = KeyTree.Put(Root, version, Edit);
+        EndRun();
+        version.IsNewestEvent = true;
+        Restore(version);
         Count(version, version.Previous is { IsTombstone: false } live ? live : null);
         Append(version, author);
     }
@@ -412,10 +470,12 @@ internal sealed class MvccStore
     /// <summary>Sets the counters once all versions are added.</summary>
     public void FinishRestore(long revision, long compactRevision, long wallClockUnixMs)
     {
+        EndRun();
         Revision = revision;
         CompactRevision = compactRevision;
         WallClockUnixMs = wallClockUnixMs;
-        _supersededVersions = Footprint.Sum(Uncompacted(through: Revision).Select(SupersededBy));
+        _supersededVersions = Footprint.Sum(Events(compactRevision + 1, through: Revision).Select(SupersededBy));
+        _packing = _packing with { Uncompacted = CountUncompacted() };
         LastTombstoneBytes = MeasureLastTombstones();
 
         // Older history was never loaded, so treat it as trimmed.
@@ -462,8 +522,13 @@ internal sealed class MvccStore
     /// <summary>Removes the lease from a restored key.</summary>
     public void ClearLease(KeyVersion live)
     {
+        var size = live.LiveSize;
         Sum -= live.Hash;
         live.Lease = 0;
+        Root = KeyTree.Replace(Root!, live, Edit);
+        Data += live.LiveSize - size;
+        Prefixes.Add(live.Key, live.LiveSize - size);
+        _packing += CountPackable(live);
         live.Hash = StateHash.Of(live);
         Sum += live.Hash;
     }
@@ -478,6 +543,8 @@ internal sealed class MvccStore
         _otherUnits += replaced.Work - Work;
         CompactedBytes = replaced.CompactedBytes + (replaced.Data + replaced.Superseded).MemoryBytes;
         Files = replaced.Files;
+        AreValuesMoving = replaced.AreValuesMoving;
+        Restored = null;
 
         // TrimSlice frees history in proportion to the units written since its last run. Without this reset, it would
         // take the inherited counter for one huge write, and stall the next batch by freeing everything at once.
@@ -491,6 +558,7 @@ internal sealed class MvccStore
         CompactRevision = Revision;
         DroppedDeletes.AddAll(Revision);
         _supersededVersions = default;
+        _packing = _packing with { Uncompacted = CountUncompacted() };
         LastTombstoneBytes = MeasureLastTombstones();
         Authors = new AuthorTable();
     }
@@ -500,7 +568,21 @@ internal sealed class MvccStore
     /// a tombstone.
     /// </summary>
     private static Footprint SupersededBy(KeyVersion version) =>
-        (version.Previous?.LiveSize ?? default) + (version.IsTombstone ? version.Size : default);
+        (version.Previous is { IsTombstone: false } previous ? previous.Size : default) + (version.IsTombstone ? version.Size : default);
+
+    private void Restore(KeyEntry entry)
+    {
+        Root = KeyTree.Put(Root, entry, Edit);
+        Restored?.Add(entry);
+    }
+
+    private long CountUncompacted() =>
+        Events(CompactRevision, through: Revision).Sum(version => PackingCounts.OfCompacting(version).Uncompacted);
+
+    private PackingCounts CountPackable(KeyVersion? live) =>
+        live is { IsPackable: true }
+            ? new PackingCounts(All: 1, Uncompacted: live.IsNewestEvent && live.ModRevision >= CompactRevision ? 1 : 0)
+            : default;
 
     private void Append(KeyVersion version, Author? author)
     {
@@ -526,10 +608,10 @@ internal sealed class MvccStore
         return bytes;
     }
 
-    private IEnumerable<KeyVersion> Uncompacted(long through)
+    private IEnumerable<KeyVersion> Events(long from, long through)
     {
         var history = History.View;
-        for (var position = history.Seek(CompactRevision + 1); position < history.End; position++)
+        for (var position = history.Seek(from); position < history.End; position++)
         {
             var version = history[position]!;
             if (version.ModRevision > through)
@@ -548,7 +630,9 @@ internal sealed class MvccStore
         WrittenUnits += size.Bytes / Costs.WrittenBytesPerUnit;
         Held += size;
         _supersededVersions += SupersededBy(version);
-        var growth = version.LiveSize - (previous?.Size ?? default);
+        _packing += CountPackable(version) - CountPackable(version.Previous);
+        version.Previous?.IsNewestEvent = false;
+        var growth = version.LiveSize - (previous?.LiveSize ?? default);
         Data += growth;
         CatalogBytes += ExemptGrowth.IsInCatalogShare(version.Key) ? growth.Bytes : 0;
         TimerBytes += ExemptGrowth.GetTimerBytes(version) - ExemptGrowth.GetTimerBytes(previous);
@@ -569,8 +653,8 @@ internal sealed class MvccStore
 
     private Footprint GetSizeWithSurcharge(KeyVersion? version) =>
         version is { Lease: not 0 } && Leases.Table.TryGetValue(version.Lease, out var lease)
-            ? version.Size + Footprint.InMemory(ExemptGrowth.GetSurcharge(lease, version.Key))
-            : version?.Size ?? default;
+            ? version.LiveSize + Footprint.InMemory(ExemptGrowth.GetSurcharge(lease, version.Key))
+            : version?.LiveSize ?? default;
 
     private void Reattach(KeyVersion version, KeyVersion? previous)
     {
@@ -591,13 +675,13 @@ internal sealed class MvccStore
     }
 
     /// <summary>
-    /// Frees a limited amount of compacted history. The limit grows with the bytes that the previous batch wrote, so
-    /// large versions cannot pile up behind a backlog of small ones.
+    /// Frees a limited amount of compacted history, and packs some keys. The limits grow with the bytes that the
+    /// previous batch wrote, so large versions cannot pile up behind a backlog of small ones.
     /// </summary>
     private void TrimSlice(long through)
     {
-        var slice =
-            MinTrimPerBatch + ((WrittenUnits - _unitsAtLastTrim) * Costs.WrittenBytesPerUnit / WrittenBytesPerTrim);
+        var earned = (WrittenUnits - _unitsAtLastTrim) * Costs.WrittenBytesPerUnit / WrittenBytesPerTrim;
+        var slice = MinTrimPerBatch + earned;
         _unitsAtLastTrim = WrittenUnits;
         if (through <= 0)
         {
@@ -630,6 +714,10 @@ internal sealed class MvccStore
         }
 
         History.DropBelow(through, _pinned.HasPins);
+        if (NeedsPacking)
+        {
+            Root = KeyTree.Pack(Root!, through, _builder, leaves: MinPackedLeaves + (earned / 2), Edit);
+        }
     }
 
     /// <summary>The counters and the leases before a command.</summary>
@@ -640,6 +728,7 @@ internal sealed class MvccStore
         long TimerBytes,
         Footprint Held,
         Footprint SupersededVersions,
+        PackingCounts Packing,
         UInt128 Sum,
         KeyLeases.Savepoint Leases
     );

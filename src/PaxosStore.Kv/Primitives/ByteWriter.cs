@@ -120,6 +120,12 @@ internal sealed class ByteWriter(int capacity, bool onlyCounts = false)
             return this;
         }
 
+        return Raw(value);
+    }
+
+    /// <summary>Writes bytes without their length.</summary>
+    public ByteWriter Raw(scoped ReadOnlySpan<byte> value)
+    {
         Reserve(value.Length);
         value.CopyTo(_buffer.AsSpan(_length));
         _length += value.Length;

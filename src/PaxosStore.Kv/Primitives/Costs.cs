@@ -206,6 +206,21 @@ internal static class Costs
     /// </summary>
     public const int VersionBytes = 199;
 
+    /// <summary>
+    /// What a key saves of <see cref="VersionBytes"/> once it is packed. The 52 bytes that remain hold its revisions
+    /// and times at their longest, and its part of a run that is half full.
+    /// </summary>
+    public const int PackingSavesBytes = 147;
+
+    /// <summary>The memory of the further run that a write makes when it cuts one in two.</summary>
+    public const int CutBytes = 128;
+
+    /// <summary>The longest internal key that is packed.</summary>
+    public const int MaxPackedKeyBytes = 255;
+
+    /// <summary>The longest value in memory that is packed with its key.</summary>
+    public const int MaxPackedValueBytes = 512;
+
     /// <summary>The memory of a value that is in a file.</summary>
     public const int LargeValueBytes = 24;
 

@@ -5,10 +5,10 @@ namespace PaxosStore.Kv.Primitives;
 /// values are in memory or in files.
 /// </summary>
 /// <param name="Bytes">All keys and values, and the overhead of each record. The quota bounds it.</param>
-/// <param name="MemoryBytes">The same without the large values. The memory of the voters bounds it.</param>
+/// <param name="MemoryBytes">The same without the large values, and with packed keys.</param>
 public readonly record struct Footprint(long Bytes, long MemoryBytes)
 {
-    /// <summary>Gets the approximate size of the large values.</summary>
+    /// <summary>Gets the size that is not in memory: about that of the large values, and what packing saves.</summary>
     public long LargeBytes => Bytes - MemoryBytes;
 
     /// <summary>Adds two sizes.</summary>

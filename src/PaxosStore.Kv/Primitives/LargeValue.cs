@@ -43,11 +43,12 @@ public interface IValueSource
 
 /// <summary>
 /// Refers to a value outside memory, as in WiscKey (Lu et al., FAST 2016). Its length and hash are replicated state.
-/// Its location is local, and may change. See <c>docs/design/storage.md</c>.
+/// Its location is local, and may change. Two references that share their location are equal. See
+/// <c>docs/design/storage.md</c>.
 /// </summary>
 /// <param name="length">The length in bytes.</param>
 /// <param name="hash">The <see cref="ComputeHash"/> of the bytes.</param>
-public sealed class LargeValue(int length, ulong hash)
+public class LargeValue(int length, ulong hash)
 {
     /// <summary>
     /// The length from which the value of a user key is large. It is part of the format, because the limit of memory
@@ -65,9 +66,9 @@ public sealed class LargeValue(int length, ulong hash)
     public ulong Hash => hash;
 
     /// <summary>Gets the position of the bytes, in the terms of their source.</summary>
-    public long Location => Volatile.Read(ref _location);
+    public virtual long Location => Volatile.Read(ref _location);
 
-    internal IValueSource? Source => _source;
+    internal virtual IValueSource? Source => _source;
 
     /// <summary>Hashes a value with XXH3. Snapshots store the result, so it must never change.</summary>
 #pragma warning disable RS0030 // The namespace is banned for its I/O, but this function is pure.
@@ -78,8 +79,11 @@ public sealed class LargeValue(int length, ulong hash)
     public static LargeValue Of(ReadOnlySpan<byte> bytes, IValueSource source, long location) =>
         new(bytes.Length, ComputeHash(bytes)) { _source = source, _location = location };
 
-    /// <summary>Sets the location. Once other threads can read the value, the source must stay the same.</summary>
-    public void MoveTo(IValueSource source, long location)
+    /// <summary>
+    /// Sets the location. Once other threads can read the value, the source must stay the same. The value of a running
+    /// state may move only between <c>KvStateMachine.BeginMoves</c> and its end.
+    /// </summary>
+    public virtual void MoveTo(IValueSource source, long location)
     {
         _source = source;
         Volatile.Write(ref _location, location);
@@ -95,9 +99,9 @@ public sealed class LargeValue(int length, ulong hash)
     /// </exception>
     public void CopyTo(Span<byte> into)
     {
-        while (!TryCopyTo(into) && !_source!.TolerateDamage())
+        while (!TryCopyTo(into) && !Source!.TolerateDamage())
         {
-            if (!_source.TryAwaitRepair(this))
+            if (!Source.TryAwaitRepair(this))
             {
                 throw new KvException(KvErrorCode.ValueDamaged);
             }
@@ -109,7 +113,7 @@ public sealed class LargeValue(int length, ulong hash)
     /// </summary>
     public bool TryCopyTo(Span<byte> into)
     {
-        var source = _source ?? throw new InvalidOperationException("The value has no location yet.");
+        var source = Source ?? throw new InvalidOperationException("The value has no location yet.");
         var location = Location;
         try
         {
@@ -141,19 +145,19 @@ public sealed class LargeValue(int length, ulong hash)
     /// <see cref="KvErrorCode.ValueDamaged"/>: no good copy was found, or the source is a backup.
     /// </exception>
     public ValueTask WaitForRepairAsync(CancellationToken cancellation) =>
-        _source!.WaitForRepairAsync(this, cancellation);
+        Source!.WaitForRepairAsync(this, cancellation);
 
     /// <inheritdoc cref="IValueSource.OnWritten"/>
-    internal void OnWritten(ReadOnlySpan<byte> bytes) => _source?.OnWritten(Location, bytes);
+    internal void OnWritten(ReadOnlySpan<byte> bytes) => Source?.OnWritten(Location, bytes);
 
     /// <summary>
     /// Fills a span without a wait for the disk, and checks it. Returns false if only <see cref="TryCopyTo"/> can tell.
     /// </summary>
     public bool TryCopyCached(Span<byte> into) =>
-        _source?.TryReadCached(Location, into) == true && ComputeHash(into) == hash;
+        Source?.TryReadCached(Location, into) == true && ComputeHash(into) == hash;
 
     /// <summary>Asks the disk in one request for this value and its neighbors, up to a length.</summary>
-    public void ReadAhead(int bytes) => _source?.ReadAhead(Location, bytes);
+    public void ReadAhead(int bytes) => Source?.ReadAhead(Location, bytes);
 
     internal byte[] ToArray()
     {

@@ -93,7 +93,7 @@ public readonly record struct StoredValue : ILoadable<ReadOnlyMemory<byte>>
             return other.Large is null ? InMemory.Span.SequenceEqual(other.InMemory.Span) : other.SequenceEqual(this);
         }
 
-        if (large == other.Large)
+        if (large.Equals(other.Large))
         {
             return true;
         }

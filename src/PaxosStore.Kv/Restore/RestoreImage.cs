@@ -23,6 +23,7 @@ public sealed class RestoreImage
         var versions = SnapshotVersions.All(view);
         var size = RestoreLoader.SizeOf(
             Footprint.Sum(versions.Select(version => version.Size)),
+            view.Packing,
             view.Authors.Values.Sum(author => author.Bytes),
             view.Leases.Count,
             view.Auth.Bytes

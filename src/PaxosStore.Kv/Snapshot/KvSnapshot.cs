@@ -57,7 +57,7 @@ public static class KvSnapshot
         KvView view,
         int chunkBytes,
         IncrementalHash hash,
-        List<LargeValue> detached
+        DetachedValues detached
     )
     {
         ArgumentNullException.ThrowIfNull(view);
@@ -73,7 +73,7 @@ public static class KvSnapshot
         KvView view,
         int chunkBytes,
         IncrementalHash hash,
-        List<LargeValue>? detached
+        DetachedValues? detached
     )
     {
         var chunk = new byte[chunkBytes];
@@ -127,7 +127,7 @@ public static class KvSnapshot
     private static IEnumerable<ReadOnlyMemory<byte>> Chunks(
         KvView view,
         Func<byte[]> hashSoFar,
-        List<LargeValue>? detached
+        DetachedValues? detached
     )
     {
         yield return new KvSnapshotHeader(
@@ -140,12 +140,13 @@ public static class KvSnapshot
             Term: view.Term
         ).ToBytes();
 
+        detached?.SetBase(SnapshotVersions.Base(view));
         var writer = new ByteWriter(1024);
-        foreach (var tail in EnumerateRecords(view, writer, detached))
+        foreach (var tail in EnumerateRecords(view, writer, detached?.Later))
         {
             if (detached is not null && tail.Large is { } large)
             {
-                detached.Add(large);
+                detached.Add((SnapshotTag)writer.Written[LengthBytes], large);
                 writer.PatchByte(LengthBytes, (byte)(writer.Written[LengthBytes] | (byte)SnapshotTag.Detached));
                 writer.Reference(large);
                 yield return Frame(writer, tail: 0);

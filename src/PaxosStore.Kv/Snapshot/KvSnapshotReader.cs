@@ -47,7 +47,7 @@ public sealed class KvSnapshotReader : IDisposable
     /// Receives the values of a detached snapshot, in the order of their records. The caller must locate each.
     /// If null, the snapshot must hold all its values.
     /// </summary>
-    public List<LargeValue>? Detached { get; init; }
+    public DetachedValues? Detached { get; init; }
 
     /// <summary>Set for a restore, which comes from outside and may hold nothing that belongs to a cluster.</summary>
     internal RestoreOffer? Offer { get; init; }
@@ -60,6 +60,7 @@ public sealed class KvSnapshotReader : IDisposable
         PartialState is { Store: var store }
             ? RestoreLoader.SizeOf(
                 store.Held,
+                store.Packing,
                 store.Authors.Bytes,
                 store.Leases.Table.Count,
                 _state?.Auth.Bytes ?? _builder!.AuthBytes

@@ -1,14 +1,13 @@
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Snapshot;
 
 /// <summary>Loads a restore with the reader that also loads a member's own snapshots.</summary>
-internal sealed class RestoreLoader(RestoreOffer offer) : IRestoreLoader, IValueWriter
+internal sealed class RestoreLoader(RestoreOffer offer) : IRestoreLoader
 {
     private readonly KvSnapshotReader _reader = new() { Offer = offer };
-    private List<LargeValue> _values = [];
-    private IValueWriter? _files;
 
     /// <inheritdoc/>
     public KvState? State => _reader.IsComplete ? _reader.PartialState : null;
@@ -17,8 +16,8 @@ internal sealed class RestoreLoader(RestoreOffer offer) : IRestoreLoader, IValue
     public Footprint Size => _reader.Size;
 
     /// <summary>The sender and the receiver of a restore measure its state with this function.</summary>
-    public static Footprint SizeOf(Footprint versions, long authorBytes, long leases, long authBytes) =>
-        versions + Footprint.InMemory(authorBytes + (leases * Costs.LeaseBytes) + authBytes);
+    public static Footprint SizeOf(Footprint versions, PackingCounts packing, long authorBytes, long leases, long authBytes) =>
+        versions - new Footprint(0, packing.Packed * Costs.PackingSavesBytes) + Footprint.InMemory(authorBytes + (leases * Costs.LeaseBytes) + authBytes);
 
     /// <summary>Returns the loader of a state's restore. After a snapshot, it reads all pieces again.</summary>
     /// <exception cref="FormatException">The pieces are damaged.</exception>
@@ -42,25 +41,24 @@ internal sealed class RestoreLoader(RestoreOffer offer) : IRestoreLoader, IValue
     /// <inheritdoc/>
     public void Add(ReadOnlySpan<byte> piece, IValueWriter? files)
     {
-        _files = files;
-        _reader.Files = files is null ? null : this;
+        _reader.Files = files;
         _reader.Add(piece);
     }
 
     /// <inheritdoc/>
-    public IReadOnlyList<LargeValue> TakeValues()
+    public IReadOnlyList<KeyEntry> TakeEntries()
     {
-        var values = _values;
-        _values = [];
-        return values;
+        if (_reader.PartialState?.Store is not { Restored: { } entries } store)
+        {
+            return [];
+        }
+
+        // A run that ended with a later piece could copy a location while its value moves.
+        store.EndRun();
+        store.Restored = [];
+        return entries;
     }
 
     /// <inheritdoc/>
     public void Dispose() => _reader.Dispose();
-
-    LargeValue IValueWriter.Add(ReadOnlySpan<byte> bytes)
-    {
-        _values.Add(_files!.Add(bytes));
-        return _values[^1];
-    }
 }

@@ -298,15 +298,17 @@ internal static class SnapshotVersions
     /// <summary>
     /// The versions that are live at the compact revision and not among <see cref="Events"/>, in key order.
     /// </summary>
-    public static IEnumerable<KeyVersion> Base(KvView view)
+    public static IEnumerable<KeyVersion> Base(KvView view) => Base(view.Root, view.CompactRevision);
+
+    /// <inheritdoc cref="Base(KvView)"/>
+    public static IEnumerable<KeyVersion> Base(KeyNode? root, long compactRevision)
     {
-        var compactRevision = view.CompactRevision;
         if (compactRevision <= 0)
         {
             yield break;
         }
 
-        foreach (var head in KeyTree.Heads(view.Root))
+        foreach (var head in KeyTree.Heads(root))
         {
             if (head.LiveAt(compactRevision) is { } version && version.ModRevision < compactRevision)
             {

@@ -13,7 +13,7 @@ internal sealed class StateBuilder(
     KvSnapshotHeader header,
     VersionVerifier? verifier,
     RestoreOffer? offer,
-    List<LargeValue>? detached
+    DetachedValues? detached
 )
 {
     private readonly KvState _state = new(LeaseEndings.End)
@@ -21,6 +21,7 @@ internal sealed class StateBuilder(
         Slot = header.Slot,
         Term = header.Term,
         LogTime = header.LogTime,
+        Store = { Restored = offer is null ? null : [] },
     };
     private readonly List<Author> _authors = [];
     private Author? _author;
@@ -82,7 +83,7 @@ internal sealed class StateBuilder(
         Require(offer is null || !BelongsToCluster(tag), "a restore holds the records of a running cluster");
         Require(_last != SnapshotTag.Author || tag is SnapshotTag.Put or SnapshotTag.Delete, "an author has no event");
         _last = tag;
-        reader.Detached = isDetached ? detached : null;
+        reader.Detached = isDetached ? detached!.Later : null;
         switch (tag)
         {
             case SnapshotTag.Counters:
@@ -136,6 +137,7 @@ internal sealed class StateBuilder(
                 break;
             case SnapshotTag.Quotas:
                 Require(_state.Store.Quotas == PrefixQuotas.None, "the quotas appear twice");
+                _state.Store.EndRun();
                 _state.Store.SetQuotas(QuotaTable.Read(ref reader));
                 break;
             default:
@@ -173,6 +175,7 @@ internal sealed class StateBuilder(
         }
 
         store.FinishRestore(header.Revision, header.CompactRevision, _counters.WallClockUnixMs);
+        detached?.SetBase(SnapshotVersions.Base(store.Root, header.CompactRevision));
         if (store.AttachKeys() is [var orphan, ..])
         {
             throw new FormatException($"a key has lease {orphan.Lease}, which does not exist");
@@ -238,7 +241,7 @@ internal sealed class StateBuilder(
 
         if (value.Large is { } large)
         {
-            detached!.Add(large);
+            detached!.Add(_last, large);
             return value;
         }
 

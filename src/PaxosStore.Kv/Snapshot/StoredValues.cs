@@ -1,4 +1,5 @@
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Snapshot;
@@ -20,7 +21,7 @@ public static class StoredValues
             .Concat(view.Restore?.Pieces ?? [])
             .Select(value => value.Large)
             .OfType<LargeValue>()
-            .Concat(view.Restore?.Loaded ?? [])
+            .Concat(view.Restore?.LoadedValues ?? [])
             .Concat(results.SelectMany(cached => cached.Result.FindLargeValues()))
             .Concat(retryResults.SelectMany(result => result?.FindLargeValues() ?? []));
     }
@@ -58,7 +59,7 @@ public static class StoredValues
     {
         var view = machine.View;
         var damaged = SnapshotVersions.All(view).Where(version => IsDamaged(version.Value)).ToList();
-        var live = damaged.FindAll(version => view.Find(version.Key) == version);
+        var live = damaged.FindAll(version => KeyTree.IsHead(view.Root, version));
         machine.Rebuild(state =>
         {
             var store = state.Store;

@@ -25,8 +25,7 @@ internal sealed class VersionVerifier(KvView source)
             throw new FormatException($"a version of revision {version.ModRevision} differs from the original");
         }
 
-        var isLive = ReferenceEquals(source.Find(version.Key), _written.Current);
-        if (!isLive)
+        if (version.IsTombstone || !KeyTree.IsHead(source.Root, _written.Current))
         {
             return;
         }

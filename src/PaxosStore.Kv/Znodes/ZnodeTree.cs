@@ -74,8 +74,14 @@ public readonly struct ZnodeTree
     {
         var range = ZnodeKeys.Children(path);
         var children = Live(range);
-        _reader.Budget?.Charge(32L * children.Count, children.Sum(child => (long)child.Key.Length));
-        var names = children.ConvertAll(child => (ReadOnlyMemory<byte>)child.Key.AsMemory(range.Start.Length));
+        var names = new List<ReadOnlyMemory<byte>>();
+        foreach (var child in children)
+        {
+            // The name of a packed znode keeps a copy of its key.
+            _reader.Budget?.Charge(child.IsTemporary ? 64 + child.Key.Length : 32, child.Key.Length);
+            names.Add(child.Key.AsMemory(range.Start.Length));
+        }
+
         foreach (var name in GetBuiltInChildren(path))
         {
             names.Add(Encoding.UTF8.GetBytes(name));
@@ -129,7 +135,7 @@ public readonly struct ZnodeTree
             _ => [],
         };
 
-    private List<KeyVersion> Live(KeyRange range) => Checked(_reader.LiveAt(range, Revision));
+    private KeyList Live(KeyRange range) => Checked(_reader.LiveAt(range, Revision));
 
     private T Checked<T>(T read)
     {

@@ -26,7 +26,7 @@ public sealed class LargeValueTests
 
         var keys = Fill(valueBytes: 100_000);
 
-        Assert.InRange(keys, 40, 50);
+        Assert.InRange(keys, 115, 130);
         Assert.Equal(KvErrorCode.NoMemory, Refusal(Put("next", 1)));
         Assert.Equal(AlarmKind.NoSpace, Assert.Single(_machine.View.Alarms).Kind);
         Assert.True(Bytes.Restore(Bytes.Snapshot(_machine.View)).View.Cluster.LacksMemory);

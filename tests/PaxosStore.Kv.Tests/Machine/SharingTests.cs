@@ -358,7 +358,7 @@ public sealed class SharingTests
 
     [Theory]
     [InlineData(3_000, 3)]
-    [InlineData(0, 9)]
+    [InlineData(0, 35)]
     public void A_quota_bounds_bytes_and_memory_and_raises_no_alarm(int valueBytes, int keys)
     {
         Accept(new QuotaSetCommand(new(KeySpace.User, "a/", "", new Footprint(10_000, 2_000))));

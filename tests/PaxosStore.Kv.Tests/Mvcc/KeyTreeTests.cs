@@ -178,7 +178,7 @@ public class KeyTreeTests
     {
         public List<long> Revisions { get; } = [];
 
-        public bool Visit(KeyVersion version)
+        public bool Visit(KeyVersion version, KeyReference reference)
         {
             Revisions.Add(version.ModRevision);
             return true;

@@ -129,6 +129,12 @@ internal sealed partial class MemberFiles : IDisposable
 
     public void EndReplay()
     {
+        if (Defect == FileDefect.PacksWhileMoving)
+        {
+            // This cancels the BeginMoves of every collection.
+            Machine.EndMoves();
+        }
+
         Values.Appender.OnBufferFull = WakeWriter;
         _keeper = new SnapshotKeeper(this, _policy, _node.Learner, Machine, _snapshots, _loaded, _space, _log, default);
     }

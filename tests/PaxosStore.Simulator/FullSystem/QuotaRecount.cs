@@ -29,7 +29,9 @@ internal static class QuotaRecount
             { Ending: LeaseEnding.Catalog } => 201 + key.Name.Length + 256,
             _ => 0,
         };
-        return Footprint.InMemory(200 + key.Name.Length + extra) + new Footprint(key.Value.Length, inMemory);
+        var isPacked = key is { Lease: 0, Space: not KeySpace.Catalog, Name.Length: < 255 } && inMemory <= 512;
+        return Footprint.InMemory(200 + key.Name.Length + extra)
+            + new Footprint(key.Value.Length, isPacked ? inMemory - 147 : inMemory);
     }
 
     private static bool IsTimer(KeyVersion key) => key.Space == KeySpace.Znodes && key.Name.Span[0] == 't';

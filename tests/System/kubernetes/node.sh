@@ -103,7 +103,7 @@ path = "/run/opt"
 [plugins."io.containerd.grpc.v1.cri"]
 disable_apparmor = true
 restrict_oom_score_adj = true
-sandbox_image = "localhost/debian:12-slim"
+sandbox_image = "localhost/debian:13-slim"
 
 [plugins."io.containerd.grpc.v1.cri".cni]
 bin_dir = "/usr/lib/cni"

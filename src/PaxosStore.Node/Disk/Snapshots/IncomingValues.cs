@@ -9,8 +9,9 @@ namespace PaxosStore.Node.Disk.Snapshots;
 /// <param name="files">The value files.</param>
 /// <param name="appender">Takes the values.</param>
 /// <param name="values">The detached values of the content.</param>
-internal sealed class IncomingValues(ValueFiles files, ValueAppender appender, IReadOnlyList<LargeValue> values)
+internal sealed class IncomingValues(ValueFiles files, ValueAppender appender, IReadOnlyCollection<LargeValue> values)
 {
+    private readonly IEnumerator<LargeValue> _values = values.GetEnumerator();
     private byte[] _buffer = [];
     private int _filled;
     private int _next;
@@ -25,7 +26,10 @@ internal sealed class IncomingValues(ValueFiles files, ValueAppender appender, I
     {
         while (!bytes.IsEmpty)
         {
-            var value = !IsComplete ? values[_next] : throw new FormatException("bytes follow the last value");
+            var value =
+                _filled > 0 || _values.MoveNext()
+                    ? _values.Current
+                    : throw new FormatException("bytes follow the last value");
             var taken = Math.Min(bytes.Length, value.Length - _filled);
             _buffer = _buffer.Length >= value.Length ? _buffer : new byte[value.Length];
             bytes[..taken].CopyTo(_buffer.AsSpan(_filled));

@@ -29,15 +29,14 @@ internal sealed record LocationTable(int Count, ImmutableArray<int> Files, Immut
     public long Bytes => (long)Count * EntryBytes;
 
     /// <summary>Writes the table of values that have their locations.</summary>
-    public static LocationTable Write(Stream output, IReadOnlyList<LargeValue> values, int pieceBytes)
+    public static LocationTable Write(Stream output, IReadOnlyCollection<LargeValue> values, int pieceBytes)
     {
         var files = new SortedSet<int>();
         var pieces = ImmutableArray.CreateBuilder<ValuePiece>();
         var buffer = new byte[Math.Min(values.Count, EntriesPerBuffer) * EntryBytes];
         var end = 0L;
-        for (var index = 0; index < values.Count; index++)
+        foreach (var (index, value) in values.Index())
         {
-            var value = values[index];
             var start = end;
             for (end += value.Length; (long)pieces.Count * pieceBytes < end; )
             {
@@ -62,21 +61,21 @@ internal sealed record LocationTable(int Count, ImmutableArray<int> Files, Immut
     /// <param name="values">The detached values of the content.</param>
     /// <param name="attach">Takes a value and its location, and returns whether a file has that.</param>
     /// <exception cref="SnapshotCorruptException">The table is damaged, or a file is missing or too short.</exception>
-    public void Attach(Stream input, IReadOnlyList<LargeValue> values, Func<LargeValue, long, bool> attach)
+    public void Attach(Stream input, IReadOnlyCollection<LargeValue> values, Func<LargeValue, long, bool> attach)
     {
         if (values.Count != Count)
         {
             throw new SnapshotCorruptException($"it has {Count} locations for {values.Count} values");
         }
 
-        foreach (var (index, (location, hash, length)) in Read(input, first: 0).Index())
+        foreach (var (index, ((location, hash, length), value)) in Read(input, first: 0).Zip(values).Index())
         {
-            if (hash != values[index].Hash || length != values[index].Length)
+            if (hash != value.Hash || length != value.Length)
             {
                 throw new SnapshotCorruptException($"location {index} belongs to another value");
             }
 
-            if (!attach(values[index], location))
+            if (!attach(value, location))
             {
                 throw new SnapshotCorruptException($"value file {ValueFile.NumberOf(location)} is missing or too short")
                 {

@@ -122,7 +122,7 @@ internal sealed class SnapshotFiles(string directory, ValueFiles values, ILogger
         writer.NextLocation = nextLocation;
         using var digest = KvSnapshot.NewHash();
         var dutyCycle = new DutyCycle();
-        var detached = new List<LargeValue>();
+        var detached = new DetachedValues();
         foreach (var piece in KvSnapshot.WriteDetached(view, PieceBytes, digest, detached))
         {
             writer.Add(piece.Span);
@@ -453,7 +453,7 @@ internal sealed class SnapshotWriter : IDisposable
     public SnapshotManifest Complete(
         LogBase covers,
         ReadOnlyMemory<byte> sha256,
-        IReadOnlyList<LargeValue> values,
+        IReadOnlyCollection<LargeValue> values,
         KvView? source = null
     )
     {

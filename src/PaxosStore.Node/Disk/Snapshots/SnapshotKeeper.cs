@@ -150,6 +150,7 @@ internal sealed partial class SnapshotKeeper : IDisposable
         }
 
         var usage = RecordState();
+        _policy.OnMeasured(_state.View.MemoryBytes);
         var kind = _policy.Decide(usage, slot, _host.Now);
         if (kind == SnapshotKind.None || _learner.IsFetchingSnapshot || _isReceiving || _isDeleting)
         {
@@ -159,6 +160,7 @@ internal sealed partial class SnapshotKeeper : IDisposable
         DropReceiver();
         _policy.OnSnapshotStarted(kind, usage, slot, _host.Now);
         var pin = _state.PinView(isOptional: false);
+        _state.BeginMoves();
         var collection = new ValueCollection(Values, _state, pin, _host.GetQueuedHistory())
         {
             IsThorough = kind == SnapshotKind.Thorough,
@@ -178,10 +180,18 @@ internal sealed partial class SnapshotKeeper : IDisposable
     {
         using (job.Pin)
         {
-            // Make the history files durable first. The snapshot omits compacted revisions, and once it has replaced
-            // the log, a restart can no longer rebuild them.
-            _host.FlushHistory();
-            CollectGarbage(job);
+            try
+            {
+                // Make the history files durable first. The snapshot omits compacted revisions, and once it has
+                // replaced the log, a restart can no longer rebuild them.
+                _host.FlushHistory();
+                CollectGarbage(job);
+            }
+            finally
+            {
+                _state.EndMoves();
+            }
+
             job.Written = _files.Write(job.Pin.View, job.Covers, _disk, _stopping, job.NextLocation);
         }
     }

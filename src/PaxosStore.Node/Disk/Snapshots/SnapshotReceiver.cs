@@ -30,7 +30,7 @@ internal sealed class SnapshotReceiver(SnapshotPiece first, ValueFiles files, Fu
     public long Slot => first.Base.Through.Number;
 
     /// <summary>The memory of the state that the pieces so far have built.</summary>
-    public long StateBytes => _state?.View.Held.MemoryBytes ?? _reader.Size.MemoryBytes;
+    public long StateBytes => _state?.View.Used.MemoryBytes ?? _reader.Size.MemoryBytes;
 
     /// <summary>Stores a piece, while another thread decodes it.</summary>
     /// <exception cref="FormatException">The pieces are not a snapshot.</exception>

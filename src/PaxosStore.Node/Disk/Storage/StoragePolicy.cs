@@ -50,6 +50,7 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
     private const int PauseInDurations = 4;
 
     private static readonly TimeSpan MinPause = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan IdlePeriod = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan CopyRetryDelay = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan MaxTimeBetweenPieces = TimeSpan.FromMinutes(1);
 
@@ -65,6 +66,14 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
     private long _maxWeight;
     private double _headStart = headStart;
     private TimeSpan? _pieceServedAt;
+
+    // A member is idle after a period with less log than a 16th of a file. The log of the other periods since the last
+    // snapshot began, and the memory of the state at that time, tell what a snapshot would save the next start.
+    private (TimeSpan At, long LogBytes) _period;
+    private bool _isIdle;
+    private long _burstBytes;
+    private long _memoryBytes;
+    private long? _snapshotMemoryBytes;
 
     // The garbage that the last collection could not free. It does not count toward the next one, which would otherwise
     // be due at once, and free nothing either.
@@ -206,6 +215,13 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
         _logBytes += Math.Max(valueBytes, work);
     }
 
+    /// <summary>Records the memory of the state. A compaction lowers it, and so the time to load the state.</summary>
+    public void OnMeasured(long memoryBytes)
+    {
+        _memoryBytes = memoryBytes;
+        _snapshotMemoryBytes ??= memoryBytes;
+    }
+
     /// <summary>Records that a peer is in the middle of fetching the snapshot.</summary>
     public void OnPieceServed(TimeSpan now) => _pieceServedAt = now;
 
@@ -243,6 +259,7 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
         // size, each compaction would shrink the state, and the next write would start a snapshot early.
         _maxWeight = Math.Max(_maxWeight, disk.StateBytes + (disk.LargeBytes / 8));
         _leftGarbageBytes = Math.Min(_leftGarbageBytes, GetGarbage(disk));
+        EndPeriodIfDue(disk, now);
         if (IsRunning || appliedSlot == 0 || (disk.IsSnapshotFailing && now < _pauseEnd))
         {
             return SnapshotKind.None;
@@ -252,11 +269,12 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
         var isRepeated = IsRepeatDue(disk, now);
         var mustErase = MustErase(appliedSlot);
         var isUnderPressure = IsUnderPressure(disk);
+        var isUseful = IsWorthItsCost(disk) || ShortensStart(disk) || (isUnderPressure && RelievesPressure(disk));
         var isDue =
             isRequested
             || isRepeated
             || mustErase
-            || ((IsWorthItsCost(disk) || (isUnderPressure && RelievesPressure(disk))) && !IsBeingFetched(disk, now));
+            || (isUseful && !IsBeingFetched(disk, now));
         if (!isDue)
         {
             return SnapshotKind.None;
@@ -277,6 +295,10 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
         _slots = 0;
         _logBytes = 0;
         _maxWeight = 0;
+        _period = (now, 0);
+        _isIdle = false;
+        _burstBytes = 0;
+        _snapshotMemoryBytes = _memoryBytes;
         _headStart = 0;
         _pieceServedAt = null;
         _requested = SnapshotKind.None;
@@ -449,6 +471,27 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
         return logBytes >= Math.Max(minBytes, weight / 2)
             || (slots >= maxSlots && logBytes >= weight / 8)
             || GetGarbage(disk) - _leftGarbageBytes >= minBytes + ((disk.StateBytes + disk.LargeBytes) / 2);
+    }
+
+    /// <summary>
+    /// An idle member has the time for a snapshot, and most restarts come while it is idle. Only the log of a burst
+    /// counts, so that a trickle of writes causes no such snapshot, however long it lasts.
+    /// </summary>
+    private bool ShortensStart(DiskUsage disk) =>
+        _isIdle
+        && _logBytes - _period.LogBytes < disk.FileBytes / 16
+        && _burstBytes + Math.Max(0, _snapshotMemoryBytes - _memoryBytes ?? 0)
+            >= Math.Max(MinLogFiles * disk.FileBytes, _maxWeight / 32);
+
+    private void EndPeriodIfDue(DiskUsage disk, TimeSpan now)
+    {
+        if (now - _period.At >= IdlePeriod)
+        {
+            var bytes = _logBytes - _period.LogBytes;
+            _isIdle = bytes < disk.FileBytes / 16;
+            _burstBytes += _isIdle ? 0 : bytes;
+            _period = (now, _logBytes);
+        }
     }
 
     /// <summary>

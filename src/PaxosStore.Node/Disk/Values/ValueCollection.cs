@@ -13,7 +13,8 @@ namespace PaxosStore.Node.Disk.Values;
 /// </summary>
 /// <remarks>
 /// Invariant: it considers only the files that were closed when the state was pinned. A later state refers to them only
-/// through values of the pinned one, so a retired file stays unused. One collection runs at a time.
+/// through values of the pinned one, so a retired file stays unused. That holds only between
+/// <see cref="KvStateMachine.BeginMoves"/> and its end. One collection runs at a time.
 /// </remarks>
 internal sealed class ValueCollection
 {

@@ -1,0 +1,250 @@
+using PaxosStore.Kv.Consul;
+using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Mvcc;
+using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Snapshot;
+using PaxosStore.Testing;
+
+namespace PaxosStore.Kv.Tests;
+
+/// <summary>Packing changes the memory of a key, and nothing else.</summary>
+public sealed class PackedKeyTests
+{
+    private const int MiB = 1 << 20;
+
+    private readonly StateMachineHarness _store = StateMachineHarness.WithSharedKeys();
+
+    [Theory]
+    [InlineData(1, 60)]
+    [InlineData(2, 600)]
+    [InlineData(3, 3_000)]
+    public void A_member_that_packs_answers_like_one_that_never_does(int seed, int keys)
+    {
+        var random = new Random(seed);
+        var plain = StateMachineHarness.WithSharedKeys();
+        plain.State.BeginMoves();
+        var packed = _store;
+        Both(new LeaseGrantCommand(1, 600));
+        Both(new QuotaSetCommand(new(KeySpace.User, "1", "", Footprint.InMemory(keys * 20))));
+        for (var step = 0; step < 600; step++)
+        {
+            Both(
+                random.Next(12) switch
+                {
+                    0 => new CompactCommand(Math.Max(1, plain.View.Revision - random.Next(3))),
+                    1 => new WriteCommand(new DeleteRangeOp(DrawRange(length: 8)) { PreviousKvs = true }),
+                    2 => new ConsulTxnCommand([new(ConsulVerb.Set, Key(random.Next(keys)), Flags: ulong.MaxValue)]),
+                    _ => new WriteCommand(new TxnOp([], [.. DrawPuts()], [])),
+                }
+            );
+            var range = new RangeOp(random.Next(4) == 0 ? KeyRange.SingleKey(Key(random.Next(keys))) : DrawRange(200))
+            {
+                Revision = random.Next(2) * Math.Max(plain.View.CompactRevision, plain.View.Revision - random.Next(5)),
+                Limit = random.Next(2) * random.Next(40),
+                Target = (SortTarget)random.Next(5),
+                Order = (SortOrder)random.Next(3),
+            };
+            Assert.Equal(Bytes.Hex(plain.View.Range(range)), Bytes.Hex(packed.View.Range(range)));
+            Assert.Equal(plain.View.LastChange(range.Range), packed.View.LastChange(range.Range));
+            Assert.Equal((plain.View.Used, plain.View.Checksum), (packed.View.Used, packed.View.Checksum));
+            if (step % 100 == 99)
+            {
+                TreeChecks.AssertValid(packed.View.Root);
+                var snapshot = Bytes.Snapshot(packed.View);
+                Assert.Equal(Bytes.Snapshot(plain.View), snapshot);
+                var loaded = Bytes.Restore(snapshot);
+                loaded.Files = packed.State.Files;
+                packed = step % 200 == 99 ? packed.On(loaded) : packed;
+            }
+        }
+
+        Assert.Contains(KeyTree.Heads(packed.View.Root), head => head.IsTemporary);
+        Assert.DoesNotContain(KeyTree.Heads(plain.View.Root), head => head.IsTemporary);
+
+        void Both(KvCommand command) => Assert.Equal(Bytes.Hex(plain.Run(command)), Bytes.Hex(packed.Run(command)));
+
+        // Some keys are too long to pack, and begin like a neighbor.
+        ReadOnlyMemory<byte> Key(int number) => Bytes.Of($"{number / 2:D4}".PadRight(number % 14 == 1 ? 300 : 4 + (number % 2), 'x'));
+
+        KeyRange DrawRange(int length) =>
+            random.Next(keys) is var start ? new(Key(start), Key(start + random.Next(length))) : default;
+
+        IEnumerable<KvOp> DrawPuts() =>
+            from number in Enumerable.Range(0, 1 + (keys / 100)).Select(_ => random.Next(keys)).Distinct()
+            let value = Enumerable.Repeat((byte)random.Next(256), random.GetItems([0, 9, 256, 257], 1)[0])
+            select new PutOp(Key(number), value.ToArray()) { Lease = random.Next(8) == 0 ? 1 : 0 };
+    }
+
+    [Fact]
+    public void A_value_that_moves_stays_readable_while_its_key_is_compacted_cut_and_read()
+    {
+        var files = (MemoryValues)_store.State.Files!;
+        Load(keys: 100, valueBytes: 300);
+        Compact();
+        Load(keys: 200, valueBytes: 300, first: 50);
+        var early = _store.View.Select(new RangeOp(Bytes.Range("0", "1")));
+        using var pin = _store.State.PinView();
+        _store.State.BeginMoves();
+        var values = StoredValues.Of(pin.View).ToList();
+
+        Compact();
+        _store.Put("00000010", "cuts a run");
+        foreach (var value in values)
+        {
+            var old = value.Location;
+            value.MoveTo(files, files.Add(value.ToArray()).Location);
+            files.Free(old >> 32);
+        }
+
+        _store.State.EndMoves();
+        Compact();
+
+        Assert.All(StoredValues.Of(_store.View), value => Assert.Equal(300, value.ToArray().Length));
+        Assert.All(early.Kvs, kv => Assert.Equal(300, kv.Stored.Read().Length));
+        Assert.Equal(250, KeyTree.Heads(_store.View.Root).Count(head => head.IsTemporary));
+    }
+
+    [Fact]
+    public void Refused_writes_leave_no_key_unpacked()
+    {
+        Load(keys: 1_000, valueBytes: 1);
+        Compact();
+        _store.Run(new QuotaSetCommand(new(KeySpace.User, "0", "", Footprint.InMemory(1))));
+
+        foreach (var key in Enumerable.Range(0, 1_000).Select(i => i % 2 == 0 ? $"{i:D8}" : $"{i:D8}+"))
+        {
+            Assert.Equal(KvErrorCode.QuotaExceeded, _store.Try(new WriteCommand(new PutOp(Bytes.Of(key), new byte[9]))));
+        }
+
+        Settle();
+        Assert.Equal(1_000, KeyTree.Heads(_store.View.Root).Count(head => head.IsTemporary));
+        Assert.InRange(CountRuns(_store.View.Root!), 1_000 / 32, 1_000 / 14);
+
+        static int CountRuns(KeyEntry entry) =>
+            entry is KeyNode node ? node.Entries.ToArray().Sum(CountRuns) : (entry is KeyRun ? 1 : 0);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Deletes_of_packed_keys_never_take_much_more_than_twice_the_memory(bool compactsAutomatically)
+    {
+        const int Keys = 240_000;
+        _store.Configure(1L << 30, compactsAutomatically ? Retention.Default : default, memoryBytes: 16 * MiB);
+        for (var first = 0; first < Keys; first += 2_000)
+        {
+            Load(keys: 2_000, valueBytes: 0, first);
+            Compact();
+        }
+
+        KvCommand[] all = [new WriteCommand(new DeleteRangeOp(Bytes.AllKeys)), new ConsulTxnCommand([new(ConsulVerb.DeleteTree, default)])];
+        Assert.All(all, command => Assert.Equal(KvErrorCode.TooCostly, _store.Try(command)));
+        Assert.Equal(Keys + 1, _store.All().Count);
+
+        for (var first = 0; first < Keys; first += 4_000)
+        {
+            var range = Bytes.Range($"{first:D8}", $"{first + 4_000:D8}");
+            Assert.Equal(KvErrorCode.None, _store.Try(new WriteCommand(new DeleteRangeOp(range))));
+            Assert.InRange(_store.View.Used.MemoryBytes, 0, 16 * MiB / 2 * 5);
+        }
+    }
+
+    private void Load(int keys, int valueBytes, int first = 0)
+    {
+        var puts = Enumerable.Range(first, keys).Select(i => new PutOp(Bytes.Of($"{i:D8}"), new byte[valueBytes]));
+        Assert.IsType<WriteResult>(_store.Run(new WriteCommand(new TxnOp([], [.. puts], []))));
+    }
+
+    /// <summary>The versions of the compact revision stay unpacked, so another key is written first.</summary>
+    private void Compact()
+    {
+        _store.Put("last", "");
+        _store.Run(new CompactCommand(_store.View.Revision));
+        Settle();
+    }
+
+    private void Settle()
+    {
+        while (_store.State.TrimHistory()) { }
+    }
+}
+
+/// <summary>Compares the memory that the store counts for its keys with what the runtime has allocated for them.</summary>
+[Trait("Suite", "Long")]
+[Collection(nameof(MeasuredHeap))]
+public sealed class KeyMemoryTests(Xunit.Abstractions.ITestOutputHelper output)
+{
+    private const int Keys = 60_000;
+
+    [Theory]
+    [InlineData("a common prefix", 300)]
+    [InlineData("no common prefix", 300)]
+    [InlineData("no common prefix", 8)]
+    [InlineData("every other key has a lease", 8)]
+    public void The_count_covers_the_heap_through_the_life_of_a_store(string kind, int valueBytes)
+    {
+        var random = new Random(1);
+        var empty = GC.GetTotalMemory(forceFullCollection: true);
+        var store = new StateMachineHarness { ClockOffsetMs = 1_800_000_000_000 };
+        store.State.Files = new NoValues();
+        store.Run(new LeaseGrantCommand(1, 600));
+
+        // A restored store has the longest revisions, because it takes them from the clock.
+        store.State.Rebuild(state => state.Store.CompactAll(1L << 52));
+        Write(Enumerable.Range(0, Keys), Put);
+        Check("with compaction switched off");
+        Compact("packed");
+        Write(Scatter(Keys / 10), Put);
+        Check("after scattered overwrites");
+        Write(Scatter(Keys / 10).Select(i => i + Keys), Put);
+        Check("after scattered inserts");
+        Compact("packed again");
+        Write(Scatter(Keys / 10 * 9), i => new DeleteRangeOp(KeyRange.SingleKey(Key(i))));
+        Check("after scattered deletes");
+        Compact("with few keys left");
+
+        KvOp Put(int i) =>
+            new PutOp(Key(i), new byte[valueBytes]) { Lease = kind.StartsWith('e') && i % 2 == 0 ? 1 : 0 };
+
+        ReadOnlyMemory<byte> Key(int i) =>
+            kind.StartsWith('n')
+                ? System.Security.Cryptography.SHA256.HashData(BitConverter.GetBytes(i))
+                : Bytes.Of($"/registry/pods/default/pod-{i % Keys:D9}-{i / Keys}");
+
+        IEnumerable<int> Scatter(int count) => Enumerable.Range(0, Keys).OrderBy(_ => random.Next()).Take(count);
+
+        void Write(IEnumerable<int> numbers, Func<int, KvOp> create)
+        {
+            foreach (var some in numbers.Chunk(100))
+            {
+                Assert.IsType<WriteResult>(store.Run(new WriteCommand(new TxnOp([], [.. some.Select(create)], []))));
+            }
+        }
+
+        void Compact(string stage)
+        {
+            store.Run(new CompactCommand(store.Put("last", "").Revision));
+            while (store.State.TrimHistory()) { }
+
+            Check(stage);
+        }
+
+        void Check(string stage)
+        {
+            var (heap, counted) = (GC.GetTotalMemory(forceFullCollection: true) - empty, store.View.Used.MemoryBytes);
+            output.WriteLine($"{stage}: {heap:N0} bytes on the heap, {counted:N0} counted");
+            Assert.InRange(heap, counted / 3, (counted / 4 * 5) + (1 << 20));
+        }
+    }
+
+    /// <summary>Takes large values off the heap, as the files of a member do.</summary>
+    private sealed class NoValues : IValueWriter, IValueSource
+    {
+        public LargeValue Add(ReadOnlySpan<byte> bytes) => LargeValue.Of(bytes, this, location: 0);
+
+        public bool TryRead(long location, Span<byte> into) => throw new NotSupportedException();
+
+        public void OnDamaged(LargeValue value, long location) => throw new NotSupportedException();
+    }
+}
