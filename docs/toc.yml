@@ -75,6 +75,7 @@
   items:
     - { name: Consensus, href: design/consensus.md }
     - { name: Storage, href: design/storage.md }
+    - { name: Keys in memory, href: design/keys.md }
     - { name: Bootstrap and fencing, href: design/bootstrap.md }
     - { name: Admission control, href: design/admission.md }
     - { name: A member that can't serve, href: design/outages.md }

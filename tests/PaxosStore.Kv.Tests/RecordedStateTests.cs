@@ -94,7 +94,7 @@ public class RecordedStateTests
 
     private static KvView LoadSnapshot(byte[] bytes)
     {
-        var detached = new DetachedValues();
+        var detached = new DetachedValueCollection();
         using var reader = new KvSnapshotReader { Detached = detached };
         reader.Add(bytes);
         var values = new MemoryValues();

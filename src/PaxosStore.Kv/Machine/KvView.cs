@@ -178,7 +178,9 @@ public sealed class KvView
 
     /// <summary>The approximate size of the large values, with those of an unfinished restore.</summary>
     public long LargeBytes =>
-        Used.LargeBytes - Packing.SavedBytes + (Restore is { } restore ? restore.ReceivedBytes + restore.LoadedBytes : 0);
+        Used.LargeBytes
+        - Packing.SavedBytes
+        + (Restore is { } restore ? restore.ReceivedBytes + restore.LoadedBytes : 0);
 
     internal PackingCounts Packing { get; }
 

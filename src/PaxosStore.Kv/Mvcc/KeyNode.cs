@@ -143,7 +143,10 @@ internal sealed class KeyNode : KeyEntry
             if (upperHalf is not null)
             {
                 Insert(index + 1, upperHalf);
-                _unpackedSince = Math.Min(_unpackedSince, Math.Min(Slots[index].UnpackedSince, upperHalf.UnpackedSince));
+                _unpackedSince = Math.Min(
+                    _unpackedSince,
+                    Math.Min(Slots[index].UnpackedSince, upperHalf.UnpackedSince)
+                );
             }
         }
         else if (version is not null && index >= 0 && Slots[index].Key.AsSpan().SequenceEqual(version.Key))

@@ -326,7 +326,9 @@ internal sealed class KeyRun : KeyEntry
             _body.Clear();
             _body.Signed(version.ModRevision).Unsigned((uint)version.Value.Length);
             _body.Signed(unchecked(version.ModRevision - version.CreateRevision)).Signed(version.Version);
-            _body.Signed(version.ModifiedAtUnixMs).Signed(unchecked(version.ModifiedAtUnixMs - version.CreatedAtUnixMs));
+            _body
+                .Signed(version.ModifiedAtUnixMs)
+                .Signed(unchecked(version.ModifiedAtUnixMs - version.CreatedAtUnixMs));
             _body.Flag(version.Attributes is not null);
             if (version.Attributes is { } attributes)
             {

@@ -338,6 +338,8 @@ internal static class KeyTree
         // A subtree of old tombstones has nothing to visit.
         public readonly bool TryTake(KeyEntry entry) => entry.Live == 0 && entry.MaxModRevision <= revision;
 
-        public bool Visit(KeyVersion head, KeyReference reference) => head.LiveAt(revision) is not { } version || _visitor.Visit(version, version == head ? reference : new KeyReference(version));
+        public bool Visit(KeyVersion head, KeyReference reference) =>
+            head.LiveAt(revision) is not { } version
+            || _visitor.Visit(version, version == head ? reference : new KeyReference(version));
     }
 }

@@ -214,7 +214,17 @@ internal sealed class MvccStore
         _maxPutBytes = maxPutBytes;
         _savedEnd = History.End;
         Prefixes.Save();
-        return new Savepoint(Revision, Data, CatalogBytes, TimerBytes, Held, _supersededVersions, _packing, Sum, Leases.Save());
+        return new Savepoint(
+            Revision,
+            Data,
+            CatalogBytes,
+            TimerBytes,
+            Held,
+            _supersededVersions,
+            _packing,
+            Sum,
+            Leases.Save()
+        );
     }
 
     /// <summary>Undoes all changes to keys and leases since <see cref="Save"/>. Their work stays counted.</summary>
@@ -568,7 +578,8 @@ internal sealed class MvccStore
     /// a tombstone.
     /// </summary>
     private static Footprint SupersededBy(KeyVersion version) =>
-        (version.Previous is { IsTombstone: false } previous ? previous.Size : default) + (version.IsTombstone ? version.Size : default);
+        (version.Previous is { IsTombstone: false } previous ? previous.Size : default)
+        + (version.IsTombstone ? version.Size : default);
 
     private void Restore(KeyEntry entry)
     {

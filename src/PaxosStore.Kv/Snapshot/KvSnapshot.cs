@@ -57,7 +57,7 @@ public static class KvSnapshot
         KvView view,
         int chunkBytes,
         IncrementalHash hash,
-        DetachedValues detached
+        DetachedValueCollection detached
     )
     {
         ArgumentNullException.ThrowIfNull(view);
@@ -73,7 +73,7 @@ public static class KvSnapshot
         KvView view,
         int chunkBytes,
         IncrementalHash hash,
-        DetachedValues? detached
+        DetachedValueCollection? detached
     )
     {
         var chunk = new byte[chunkBytes];
@@ -127,7 +127,7 @@ public static class KvSnapshot
     private static IEnumerable<ReadOnlyMemory<byte>> Chunks(
         KvView view,
         Func<byte[]> hashSoFar,
-        DetachedValues? detached
+        DetachedValueCollection? detached
     )
     {
         yield return new KvSnapshotHeader(

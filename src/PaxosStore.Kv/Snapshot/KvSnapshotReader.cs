@@ -47,7 +47,7 @@ public sealed class KvSnapshotReader : IDisposable
     /// Receives the values of a detached snapshot, in the order of their records. The caller must locate each.
     /// If null, the snapshot must hold all its values.
     /// </summary>
-    public DetachedValues? Detached { get; init; }
+    public DetachedValueCollection? Detached { get; init; }
 
     /// <summary>Set for a restore, which comes from outside and may hold nothing that belongs to a cluster.</summary>
     internal RestoreOffer? Offer { get; init; }

@@ -16,8 +16,16 @@ internal sealed class RestoreLoader(RestoreOffer offer) : IRestoreLoader
     public Footprint Size => _reader.Size;
 
     /// <summary>The sender and the receiver of a restore measure its state with this function.</summary>
-    public static Footprint SizeOf(Footprint versions, PackingCounts packing, long authorBytes, long leases, long authBytes) =>
-        versions - new Footprint(0, packing.Packed * Costs.PackingSavesBytes) + Footprint.InMemory(authorBytes + (leases * Costs.LeaseBytes) + authBytes);
+    public static Footprint SizeOf(
+        Footprint versions,
+        PackingCounts packing,
+        long authorBytes,
+        long leases,
+        long authBytes
+    ) =>
+        versions
+        - new Footprint(0, packing.Packed * Costs.PackingSavesBytes)
+        + Footprint.InMemory(authorBytes + (leases * Costs.LeaseBytes) + authBytes);
 
     /// <summary>Returns the loader of a state's restore. After a snapshot, it reads all pieces again.</summary>
     /// <exception cref="FormatException">The pieces are damaged.</exception>

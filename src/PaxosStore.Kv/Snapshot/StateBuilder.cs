@@ -13,7 +13,7 @@ internal sealed class StateBuilder(
     KvSnapshotHeader header,
     VersionVerifier? verifier,
     RestoreOffer? offer,
-    DetachedValues? detached
+    DetachedValueCollection? detached
 )
 {
     private readonly KvState _state = new(LeaseEndings.End)

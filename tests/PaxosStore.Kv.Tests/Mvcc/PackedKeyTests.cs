@@ -65,7 +65,8 @@ public sealed class PackedKeyTests
         void Both(KvCommand command) => Assert.Equal(Bytes.Hex(plain.Run(command)), Bytes.Hex(packed.Run(command)));
 
         // Some keys are too long to pack, and begin like a neighbor.
-        ReadOnlyMemory<byte> Key(int number) => Bytes.Of($"{number / 2:D4}".PadRight(number % 14 == 1 ? 300 : 4 + (number % 2), 'x'));
+        ReadOnlyMemory<byte> Key(int number) =>
+            Bytes.Of($"{number / 2:D4}".PadRight(number % 14 == 1 ? 300 : 4 + (number % 2), 'x'));
 
         KeyRange DrawRange(int length) =>
             random.Next(keys) is var start ? new(Key(start), Key(start + random.Next(length))) : default;
@@ -114,7 +115,10 @@ public sealed class PackedKeyTests
 
         foreach (var key in Enumerable.Range(0, 1_000).Select(i => i % 2 == 0 ? $"{i:D8}" : $"{i:D8}+"))
         {
-            Assert.Equal(KvErrorCode.QuotaExceeded, _store.Try(new WriteCommand(new PutOp(Bytes.Of(key), new byte[9]))));
+            Assert.Equal(
+                KvErrorCode.QuotaExceeded,
+                _store.Try(new WriteCommand(new PutOp(Bytes.Of(key), new byte[9])))
+            );
         }
 
         Settle();
@@ -138,7 +142,11 @@ public sealed class PackedKeyTests
             Compact();
         }
 
-        KvCommand[] all = [new WriteCommand(new DeleteRangeOp(Bytes.AllKeys)), new ConsulTxnCommand([new(ConsulVerb.DeleteTree, default)])];
+        KvCommand[] all =
+        [
+            new WriteCommand(new DeleteRangeOp(Bytes.AllKeys)),
+            new ConsulTxnCommand([new(ConsulVerb.DeleteTree, default)]),
+        ];
         Assert.All(all, command => Assert.Equal(KvErrorCode.TooCostly, _store.Try(command)));
         Assert.Equal(Keys + 1, _store.All().Count);
 

@@ -58,8 +58,8 @@ internal static class BenchCommand
             zones: the same with a round trip of about 1 ms between the members. Beside etcd only.
             kubernetes: three members load, list, count and update objects of 4 KB, serve watchers that resume,
               compact, renew leases and send a backup. Then a follower restarts after kill -9. Beside etcd only.
-            growth: one member loads keys of 1 KB, overwrites them, and restarts after kill -9: first with a tenth of
-              the keys, then with all. Beside etcd only.
+            growth: one member loads keys with values of 300 bytes, compacts, overwrites some, and restarts after a
+              quiet time: first with a tenth of the keys, then with all. Beside etcd only.
             """,
             "local",
             "zones",

@@ -122,7 +122,7 @@ internal sealed class SnapshotFiles(string directory, ValueFiles values, ILogger
         writer.NextLocation = nextLocation;
         using var digest = KvSnapshot.NewHash();
         var dutyCycle = new DutyCycle();
-        var detached = new DetachedValues();
+        var detached = new DetachedValueCollection();
         foreach (var piece in KvSnapshot.WriteDetached(view, PieceBytes, digest, detached))
         {
             writer.Add(piece.Span);

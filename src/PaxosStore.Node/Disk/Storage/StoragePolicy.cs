@@ -270,11 +270,7 @@ internal sealed class StoragePolicy(long maxSlots, long journalBase = 0, double 
         var mustErase = MustErase(appliedSlot);
         var isUnderPressure = IsUnderPressure(disk);
         var isUseful = IsWorthItsCost(disk) || ShortensStart(disk) || (isUnderPressure && RelievesPressure(disk));
-        var isDue =
-            isRequested
-            || isRepeated
-            || mustErase
-            || (isUseful && !IsBeingFetched(disk, now));
+        var isDue = isRequested || isRepeated || mustErase || (isUseful && !IsBeingFetched(disk, now));
         if (!isDue)
         {
             return SnapshotKind.None;

@@ -26,6 +26,36 @@ public sealed partial class StoragePolicyTests
         Assert.Equal(SnapshotKind.Regular, Decide(disk));
     }
 
+    [Theory]
+    [InlineData(100, 0, true)]
+    [InlineData(0, 100, true)]
+    [InlineData(20, 20, false)]
+    public void An_idle_member_takes_a_snapshot_that_shortens_its_start(long burst, long compacted, bool isDue)
+    {
+        var disk = Ample with { StateBytes = 2_000 * MB };
+        _policy.OnMeasured(1_000 * MB);
+        Assert.Equal(SnapshotKind.None, Decide(disk));
+        _policy.OnApplied(burst * MB);
+        _policy.OnApplied(MB);
+        _policy.OnMeasured((1_000 - compacted) * MB);
+        _now += TimeSpan.FromSeconds(5);
+        Assert.Equal(SnapshotKind.None, Decide(disk));
+
+        _now += TimeSpan.FromSeconds(5);
+        Assert.Equal(isDue ? SnapshotKind.Regular : SnapshotKind.None, Decide(disk));
+    }
+
+    [Fact]
+    public void A_trickle_of_writes_causes_no_snapshot_before_its_log_is_worth_one()
+    {
+        for (var second = 0; second < 10_000; second++)
+        {
+            _policy.OnApplied(50_000);
+            _now += TimeSpan.FromSeconds(1);
+            Assert.Equal(SnapshotKind.None, Decide(Ample with { StateBytes = 2_000 * MB }));
+        }
+    }
+
     [Fact]
     public void A_transfer_delays_the_next_snapshot_until_the_log_is_as_large_as_the_transfer()
     {

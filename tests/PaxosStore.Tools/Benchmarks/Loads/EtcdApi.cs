@@ -19,8 +19,11 @@ internal sealed class EtcdApi(Security? security, int keys = 10_000, int valueBy
 
     public override Security? Security => security;
 
+    /// <summary>Gets the length of each key.</summary>
+    public int KeyBytes { get; init; } = 21;
+
     /// <summary>Gets the size of all keys and their current values.</summary>
-    public long DataBytes => (long)keys * (Key(0).Length + valueBytes);
+    public long DataBytes => (long)keys * (KeyBytes + valueBytes);
 
     private static DateTime Deadline => TimeProvider.System.GetUtcNow().UtcDateTime + Timeout;
 
@@ -66,8 +69,10 @@ internal sealed class EtcdApi(Security? security, int keys = 10_000, int valueBy
     public override Task FillAsync(int port) => FillAsync(port, first: 0);
 
     /// <summary>Writes the keys from an index on, with four writers and in transactions of 100 puts.</summary>
-    public async Task FillAsync(int port, int first)
+    /// <returns>The longest time without any reply, in milliseconds.</returns>
+    public async Task<double> FillAsync(int port, int first)
     {
+        var pauses = new PauseMeter();
         using var connection = new EtcdConnection(port, security);
         await Parallel.ForEachAsync(
             Enumerable.Range(first, keys - first).Chunk(100),
@@ -76,8 +81,18 @@ internal sealed class EtcdApi(Security? security, int keys = 10_000, int valueBy
             {
                 var puts = chunk.Select(i => new RequestOp { RequestPut = Put(Key(i)) });
                 await connection.Kv.TxnAsync(new TxnRequest { Success = { puts } }, null, Deadline, cancellation);
+                pauses.OnReply();
             }
         );
+        return pauses.LongestMs;
+    }
+
+    /// <summary>Compacts all history.</summary>
+    public async Task CompactAsync(int port)
+    {
+        using var connection = new EtcdConnection(port, security);
+        var read = await connection.Kv.RangeAsync(new RangeRequest { Key = Prefix }, deadline: Deadline);
+        await connection.Kv.CompactAsync(new CompactionRequest { Revision = read.Header.Revision }, deadline: Deadline);
     }
 
     /// <summary>Throws unless the store holds all keys.</summary>
@@ -102,7 +117,7 @@ internal sealed class EtcdApi(Security? security, int keys = 10_000, int valueBy
     private static async Task ProbeAsync(EtcdConnection connection) =>
         await connection.Kv.RangeAsync(new RangeRequest { Key = Prefix }, deadline: Deadline);
 
-    private static ByteString Key(int index) => ByteString.CopyFromUtf8($"load/{index:x16}");
+    private ByteString Key(int index) => ByteString.CopyFromUtf8("load/" + $"{index:x}".PadLeft(KeyBytes - Prefix.Length, '0'));
 
     private ByteString RandomKey() => Key(Random.Shared.Next(keys));
 

@@ -11,12 +11,13 @@ internal sealed class LoadMeter(BenchmarkCluster cluster, ClientApi api, Action<
         var ports = await cluster.FindPortsAsync();
         using var clients = api.CreateClients(load, load.SelectPorts(ports));
         await WaitAsync(clients.ConnectAsync(), TimeSpan.Zero, $"{load}: the clients could not connect");
-        await RunClientsAsync(load, clients, rampUp);
+        await RunClientsAsync(load, clients, rampUp, new PauseMeter());
 
         var allocatedBefore = await cluster.ReadAllocatedBytesAsync();
         var before = cluster.ReadUsage();
         var stopwatch = Stopwatch.StartNew();
-        var latencies = await RunClientsAsync(load, clients, duration);
+        var pauses = new PauseMeter();
+        var latencies = await RunClientsAsync(load, clients, duration, pauses);
         var elapsed = stopwatch.Elapsed;
         var after = cluster.ReadUsage();
         var allocated = await cluster.ReadAllocatedBytesAsync() - allocatedBefore;
@@ -38,11 +39,14 @@ internal sealed class LoadMeter(BenchmarkCluster cluster, ClientApi api, Action<
             after.ResidentBytes,
             (after.CpuSeconds - before.CpuSeconds) * 1e6 / latencies.Length,
             allocated / latencies.Length
-        );
+        )
+        {
+            LongestPause = pauses.LongestMs,
+        };
     }
 
     /// <summary>Returns the latencies of the successful requests in milliseconds, and reports the others.</summary>
-    private async Task<double[]> RunClientsAsync(Load load, IClients clients, TimeSpan duration)
+    private async Task<double[]> RunClientsAsync(Load load, IClients clients, TimeSpan duration, PauseMeter pauses)
     {
         var failures = 0;
         string? firstFailure = null;
@@ -66,6 +70,7 @@ internal sealed class LoadMeter(BenchmarkCluster cluster, ClientApi api, Action<
                 try
                 {
                     await clients.SendAsync(client);
+                    pauses.OnReply();
                     latencies.Add((stopwatch.Elapsed - start).TotalMilliseconds);
                 }
                 catch (Exception e) when (ClientApi.IsFailure(e))
@@ -109,6 +114,9 @@ internal sealed record Sample(
     double AllocatedBytes
 )
 {
+    /// <inheritdoc cref="PauseMeter"/>
+    public double LongestPause { get; init; }
+
     public override string ToString() =>
         $"{PerSecond, 7:N0}/s  p50 {P50, 6:F2} ms  p99 {P99, 6:F2} ms  CPU {CpuMicroseconds, 5:N0} µs  "
         + $"{ResidentBytes / 1e6, 5:N0} MB";

@@ -5,10 +5,11 @@ namespace PaxosStore.Tools.Benchmarks;
 /// <summary>Measures puts and a restart after SIGKILL on one member, and again with ten times the keys.</summary>
 internal sealed class GrowthProfile : IProfile
 {
-    private const int ValueBytes = 1024;
+    private const int KeyBytes = 40;
+    private const int ValueBytes = 300;
     private const int Factor = 10;
-    private static readonly Load Writers = new("put", 50);
-    private static readonly TimeSpan MaxSettling = TimeSpan.FromSeconds(30);
+    private static readonly Load Writers = new("put", 100);
+    private static readonly TimeSpan MaxSettling = TimeSpan.FromMinutes(1);
 
     private readonly int[] _sizes;
     private readonly TimeSpan _duration;
@@ -45,10 +46,10 @@ internal sealed class GrowthProfile : IProfile
             restart,
             new("keys loaded per s", "N0", run => run.LoadedPerSecond, MoreIsBetter: true),
             puts,
+            new("longest pause while loading, ms", "N0", run => run.LoadingPause),
+            new("longest pause of those puts, ms", "N0", run => run.Puts.LongestPause),
             new("p99 of those puts, ms", "F1", run => run.Puts.P99),
-            new("p99.9 of those puts, ms", "F1", run => run.Puts.P999),
             new("resident memory after the puts, MB", "N0", run => run.Puts.ResidentBytes / 1e6),
-            new("resident memory after the restart, MB", "N0", run => run.Restarted.ResidentBytes / 1e6),
             new("private memory after the restart, MB", "N0", run => run.Restarted.PrivateBytes / 1e6),
         ];
 
@@ -77,17 +78,17 @@ internal sealed class GrowthProfile : IProfile
             return $"With {Row(keys)}, the worst row is \"{worst}\" ({Ratio(ours, keys, worst):F2}).";
         }
 
-        var data = new EtcdApi(_security, _sizes[^1], ValueBytes).DataBytes;
         return new Report(
-            $"One member grows to {_sizes[0]:N0} and then to {_sizes[^1]:N0} keys of 1 KB ({data / 1e6:N0} MB of live "
-                + "data), in transactions of 100 puts. At each size, the clients overwrite random keys for "
-                + $"{_duration.TotalSeconds} s, and the member restarts. The restart ends with the first linearizable "
-                + "read. Private memory is resident memory without mapped files. Ratios are PaxosStore's figure "
-                + $"divided by {reference.Name}'s.",
+            $"One member grows to {_sizes[0]:N0} and then to {_sizes[^1]:N0} keys of {KeyBytes} bytes with values of "
+                + $"{ValueBytes}, in transactions of 100 puts. At each size it is compacted, and the clients overwrite "
+                + $"random keys for {_duration.TotalSeconds} s. After a quiet minute, or a shorter time with fewer "
+                + "than ten million keys, the member restarts. The restart ends with the first linearizable read. A "
+                + "pause is a time in which no client gets a reply. Private memory is resident memory without mapped "
+                + $"files. Ratios are PaxosStore's figure divided by {reference.Name}'s.",
             table.ToString(),
             string.Join(' ', _sizes.Select(Worst)),
             new Chart(
-                $"Speed relative to {reference.Title}, keys of 1 KB",
+                $"Speed relative to {reference.Title}, values of {ValueBytes} bytes",
                 [
                     .. _sizes.Select(keys => ($"{Writers}, {Row(keys)}", Lead(keys, puts))),
                     .. _sizes.Select(keys => ($"restart, {Row(keys)}", Lead(keys, restart))),
@@ -112,31 +113,34 @@ internal sealed class GrowthProfile : IProfile
         var present = 0;
         foreach (var keys in sizes)
         {
-            var api = new EtcdApi(_security, keys, ValueBytes);
+            var api = new EtcdApi(_security, keys, ValueBytes) { KeyBytes = KeyBytes };
             var stopwatch = Stopwatch.StartNew();
-            await api.FillAsync(port, first: present);
+            var loadingPause = await api.FillAsync(port, first: present);
             var loadedPerSecond = (keys - present) / stopwatch.Elapsed.TotalSeconds;
             present = keys;
+
+            await api.CompactAsync(port);
 
             // The work that loading leaves behind must not count as CPU time of the puts.
             await cluster.WaitUntilQuietAsync(MaxSettling);
             var meter = new LoadMeter(cluster, api, e => results.AddError($"{system.Name}, {Row(keys)}, {e}"));
             var puts = await meter.RunAsync(Writers, duration);
 
+            await Task.Delay(TimeSpan.FromMinutes(Math.Min(1, keys / 1e7)));
             cluster.KillAndLaunch(port);
             stopwatch.Restart();
             await cluster.WaitUntilServingAsync();
-            var run = new Run(loadedPerSecond, puts, stopwatch.Elapsed.TotalSeconds, cluster.ReadUsage());
+            var run = new Run(loadedPerSecond, loadingPause, puts, stopwatch.Elapsed.TotalSeconds, cluster.ReadUsage());
             await api.VerifyKeysAsync(port);
             record(keys, run);
         }
     }
 
-    private sealed record Run(double LoadedPerSecond, Sample Puts, double RestartSeconds, Usage Restarted)
+    private sealed record Run(double LoadedPerSecond, double LoadingPause, Sample Puts, double RestartSeconds, Usage Restarted)
     {
         public override string ToString() =>
-            $"loading {LoadedPerSecond:N0}/s; {Puts}  p99.9 {Puts.P999:F1} ms; "
-            + $"restart {RestartSeconds:F2} s, {Restarted.ResidentBytes / 1e6:N0} MB";
+            $"loading {LoadedPerSecond:N0}/s; {Puts}; pauses {LoadingPause:N0} and {Puts.LongestPause:N0} ms; "
+            + $"restart {RestartSeconds:F2} s, {Restarted.PrivateBytes / 1e6:N0} MB private";
     }
 
     private sealed record Figure(string Name, string Format, Func<Run, double> Select, bool MoreIsBetter = false)

@@ -26,7 +26,7 @@ internal abstract class StoreSystem(string name, string version)
             $"--initial-advertise-peer-urls={member.Scheme}://127.0.0.1:{member.AdvertisedPeerPort}",
             "--initial-cluster="
                 + string.Join(',', members.Select(m => $"{m.Name}={member.Scheme}://127.0.0.1:{m.AdvertisedPeerPort}")),
-            $"--quota-backend-bytes={4L << 30}",
+            $"--quota-backend-bytes={8L << 30}",
             .. member.Security?.MemberFlags ?? [],
         ];
 }

@@ -8,7 +8,7 @@ namespace PaxosStore.Kv.Snapshot;
 /// The large values of a detached snapshot, in the order of their records. It is complete once the snapshot is written
 /// or read. It finds those of the compacted keys in the state itself, because a list of them could outgrow the state.
 /// </summary>
-public sealed class DetachedValues : IReadOnlyCollection<LargeValue>
+public sealed class DetachedValueCollection : IReadOnlyCollection<LargeValue>
 {
     private IEnumerable<KeyVersion> _base = [];
     private int _baseCount;
