@@ -164,8 +164,10 @@ public sealed class KvStateMachine
             return false;
         }
 
+        var compactedBefore = Store.CompactedBytes;
         Store.BeginBatch(Store.WallClockUnixMs);
         Watches.Publish(_state.TakeView(), Store.History.End);
+        Memory.OnStateChanged(View.MemoryBytes, Store.CompactedBytes - compactedBefore);
         return true;
     }
 

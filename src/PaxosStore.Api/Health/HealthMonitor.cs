@@ -42,7 +42,7 @@ internal sealed class HealthMonitor(
     /// <inheritdoc cref="Observe"/>
     public Diagnosis Diagnose(bool withNames) => new([Observe(withNames)], ports: [], time.GetUtcNow());
 
-    /// <summary>Keeps the result for a while, because it reads all keys.</summary>
+    /// <summary>Keeps the result for a while, because any client may ask for it.</summary>
     private DataPart[] FindLargest()
     {
         lock (_gate)

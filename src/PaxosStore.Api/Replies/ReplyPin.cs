@@ -10,7 +10,7 @@ internal sealed class ReplyPin : ValuePin
 {
     /// <summary>
     /// The time after which the files are no longer spared. A client that reads a few bytes now and then could
-    /// otherwise fill the disk, or prevent an erasure. Its reply goes on as long as its values still exist.
+    /// otherwise fill the disk, or prevent an erasure. Its reply goes on as long as the files still exist.
     /// </summary>
     public static readonly TimeSpan MaxAge = TimeSpan.FromMinutes(5);
 

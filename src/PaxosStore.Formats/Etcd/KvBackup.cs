@@ -53,6 +53,8 @@ public sealed class KvBackup : IStoreBackup
     private const long BufferBytes = 2 << 20;
     private const int CorruptAlarm = 2;
 
+    private static readonly KeyRange AllKeys = new(default, ReadOnlyMemory<byte>.Empty);
+
     private readonly KvPin _pin;
     private readonly BoltImage _image;
 
@@ -71,12 +73,10 @@ public sealed class KvBackup : IStoreBackup
             throw new KvException(KvErrorCode.Overloaded);
         }
 
-        var older = SnapshotVersions.Base(view).ToArray();
-        Array.Sort(older, (x, y) =>
-            x.ModRevision != y.ModRevision
-                ? x.ModRevision.CompareTo(y.ModRevision)
-                : ByteOrder.Instance.Compare(x.Key, y.Key)
-        );
+        // The versions of the compact revision itself are among the events.
+        var older = view
+            .Reader.LiveByRevision([AllKeys], Math.Max(0, view.CompactRevision))
+            .TakeWhile(version => version.ModRevision < view.CompactRevision);
         var others = new BoltBucket(EtcdBuckets.OtherKeys, Versions(view, older, userKeys: false));
         _image = new BoltImage([
             new BoltBucket(EtcdBuckets.Keys, Versions(view, older, userKeys: true)),
@@ -117,13 +117,14 @@ public sealed class KvBackup : IStoreBackup
     public void Dispose() => _pin.Dispose();
 
     /// <summary>
-    /// A backup holds its buffers, a reference to each version, the first key of each page, and a copy of leases, users
-    /// and roles. A large value begins at most one page.
+    /// A backup holds its buffers, a reference to each compacted version, the first key of each page, and a copy of
+    /// leases, users and roles. A large value begins at most one page.
     /// </summary>
     private static long MeasureMemory(KvView view) =>
         BufferBytes
-        + (view.Used.MemoryBytes / 16)
-        + Math.Min(view.Used.LargeBytes / 48, view.Used.MemoryBytes / 3)
+        + (KeyTree.Count(view.Root, AllKeys, Math.Max(0, view.CompactRevision)) * KeyList.SortBytesPerKey)
+        + (view.SnapshotBytes / 48)
+        + Math.Min(view.LargeBytes / 48, view.SnapshotBytes / 3)
         + (view.Leases.Count * 128L)
         + view.Auth.Bytes;
 
@@ -135,7 +136,7 @@ public sealed class KvBackup : IStoreBackup
         }
     }
 
-    private static IEnumerable<BoltEntry> Versions(KvView view, KeyVersion[] older, bool userKeys)
+    private static IEnumerable<BoltEntry> Versions(KvView view, IEnumerable<KeyVersion> older, bool userKeys)
     {
         var writer = new ByteWriter(256);
         var revision = 0L;

@@ -346,6 +346,7 @@ public sealed class CatalogView(KvView view)
     private ConsulEntry Entry(KeyVersion version)
     {
         view.Reader.ChargeRecords(1, version.Size.MemoryBytes - Costs.VersionBytes);
+        view.Reader.Budget?.Charge(version.CopyBytes, 0);
         return ToEntry(version);
     }
 

@@ -165,22 +165,41 @@ public sealed partial class ChangeReader
             }
         }
 
-        var kept = EntryNames
-            .RangesOf(filter)
-            .SelectMany(range => view.Reader.LiveAt(range, view.CompactRevision))
-            .Where(version => !older.ContainsKey(version.Key))
-            .Concat(older.Values.OfType<KeyVersion>())
-            .OrderBy(version => version.ModRevision)
-            .ThenBy(version => version.Key, ByteOrder.Instance)
-            .Reverse()
-            .ToList();
+        var kept = view.Reader.LiveByRevision(EntryNames.RangesOf(filter), view.CompactRevision);
         view.Trim.ThrowIfTrimmed(view.CompactRevision);
-        foreach (var version in kept)
+        kept.RemoveAll(version => older.ContainsKey(version.Key));
+        foreach (var version in MergeNewestFirst(kept, older.Values.OfType<KeyVersion>()))
         {
             if (Select(version, filter) is { } name)
             {
                 yield return ToEvent(version, name);
             }
+        }
+    }
+
+    private static IEnumerable<KeyVersion> MergeNewestFirst(KeyList oldestFirst, IEnumerable<KeyVersion> unsorted)
+    {
+        var order = Comparer<KeyVersion>.Create(
+            static (x, y) =>
+                x.ModRevision != y.ModRevision
+                    ? x.ModRevision.CompareTo(y.ModRevision)
+                    : ByteOrder.Instance.Compare(x.Key, y.Key)
+        );
+        var others = new Stack<KeyVersion>(unsorted.Order(order));
+        for (var i = oldestFirst.Count - 1; i >= 0; i--)
+        {
+            var version = oldestFirst[i];
+            while (others.TryPeek(out var other) && order.Compare(other, version) > 0)
+            {
+                yield return others.Pop();
+            }
+
+            yield return version;
+        }
+
+        foreach (var other in others)
+        {
+            yield return other;
         }
     }
 

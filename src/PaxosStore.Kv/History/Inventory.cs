@@ -11,6 +11,7 @@ public static class Inventory
 {
     private const int MaxNameBytes = 256;
     private const int MaxDepth = 4;
+    private const int Samples = 1_024;
 
     /// <summary>
     /// Enumerates the names of the keys and znodes that end with a lease or a session, such as locks.
@@ -29,18 +30,27 @@ public static class Inventory
             && (member.IndexOf("\"state\":\"stopped\""u8) < 0 || member.IndexOf("\"pause\":true"u8) >= 0)
         );
 
-    /// <summary>Returns the parts of the live data that take the most space, largest first. Reads all keys.</summary>
+    /// <summary>
+    /// Returns the parts of the live data that take the most space, largest first. It finds them by a sample of the keys,
+    /// and so may miss one of less than a thousandth of the data.
+    /// </summary>
     public static (string Name, long Bytes)[] FindLargest(KvView view, int count)
     {
         ArgumentNullException.ThrowIfNull(view);
-        var keys = view.Under([(byte)KeySpace.User]);
+        var all = Measure(view, new[] { (byte)KeySpace.User }, isPrefix: true);
+        byte[][] sample =
+        [
+            .. Enumerable
+                .Range(0, all.Bytes > 0 ? Samples : 0)
+                .Select(i => KeyTree.FindAtByte(view.Root!, all.Bytes * i / Samples).Key),
+        ];
         (string Name, long Bytes)[] parts =
         [
-            .. Split(keys, new Part(0, keys.Count, PrefixLength: 0, Bytes: 0))
+            .. Split(view, sample, all)
                 .OrderByDescending(part => part.Bytes)
                 .Take(count)
-                .Select(part => Narrow(keys, part))
-                .Select(part => (Show(keys[part.Start].Name.Span[..part.PrefixLength]), part.Bytes)),
+                .Select(part => Narrow(view, sample, part))
+                .Select(part => (Show(part.Key.Span[1..]), part.Bytes)),
             ("Consul's catalog", view.CatalogBytes),
             ("ZooKeeper's znodes", KeyTree.Measure(view.Root, KeyRange.Prefix(new[] { (byte)KeySpace.Znodes })).Bytes),
             ("leases", (long)view.LeaseCount * Costs.LeaseBytes),
@@ -85,44 +95,36 @@ public static class Inventory
         Encoding.UTF8.GetString(name[..Math.Min(name.Length, MaxNameBytes)]);
 
     /// <summary>Descends while one longer prefix has most of the bytes.</summary>
-    private static Part Narrow(KeyList keys, Part part)
+    private static Part Narrow(KvView view, byte[][] sample, Part part)
     {
-        for (var depth = 1; depth < MaxDepth; depth++)
+        for (var depth = 1; depth < MaxDepth && part.IsPrefix; depth++)
         {
-            var largest = Split(keys, part).MaxBy(child => child.Bytes);
+            var largest = Split(view, sample, part).MaxBy(child => child.Bytes);
             part = largest.Bytes > part.Bytes / 2 ? largest : part;
         }
 
         return part;
     }
 
-    /// <summary>Groups adjacent keys by their next level. A slash at the start of a level belongs to it.</summary>
-    private static IEnumerable<Part> Split(KeyList keys, Part parent)
+    /// <summary>Groups the keys of a prefix by their next level. A slash at the start of a level belongs to it.</summary>
+    private static IEnumerable<Part> Split(KvView view, byte[][] sample, Part parent)
     {
-        for (var start = parent.Start; start < parent.End; )
+        var last = ReadOnlyMemory<byte>.Empty;
+        foreach (var key in sample.Where(key => key.AsSpan().StartsWith(parent.Key.Span)))
         {
-            var prefix = GetPrefix(keys[start].Name, parent.PrefixLength);
-            var end = start;
-            var bytes = 0L;
-            for (
-                ;
-                end < parent.End && GetPrefix(keys[end].Name, parent.PrefixLength).Span.SequenceEqual(prefix.Span);
-                end++
-            )
+            var from = Math.Min(parent.Key.Length + 1, key.Length);
+            var slash = key.AsSpan(from).IndexOf((byte)'/');
+            var group = key.AsMemory(0, slash >= 0 ? from + slash + 1 : key.Length);
+            if (!group.Span.SequenceEqual(last.Span))
             {
-                bytes += keys[end].LiveSize.Bytes;
+                yield return Measure(view, last = group, isPrefix: slash >= 0);
             }
-
-            yield return new Part(start, end, prefix.Length, bytes);
-            start = end;
         }
     }
 
-    private static ReadOnlyMemory<byte> GetPrefix(ReadOnlyMemory<byte> name, int parentLength)
-    {
-        var from = Math.Min(parentLength + 1, name.Length);
-        return name.Span[from..].IndexOf((byte)'/') is >= 0 and var slash ? name[..(from + slash + 1)] : name;
-    }
+    private static Part Measure(KvView view, ReadOnlyMemory<byte> key, bool isPrefix) =>
+        new(key, isPrefix, KeyTree.Measure(view.Root, isPrefix ? KeyRange.Prefix(key) : KeyRange.SingleKey(key)).Bytes);
 
-    private readonly record struct Part(int Start, int End, int PrefixLength, long Bytes);
+    /// <summary>An internal key, or all that begin with it.</summary>
+    private readonly record struct Part(ReadOnlyMemory<byte> Key, bool IsPrefix, long Bytes);
 }

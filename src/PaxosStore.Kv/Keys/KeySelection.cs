@@ -30,8 +30,9 @@ public sealed record KeySelection(IReadOnlyList<KeyValue> Kvs, bool More, long C
         var kvs = ImmutableArray.CreateBuilder<KeyValue>(Kvs.Count);
         for (var i = 0; i < Kvs.Count; i++)
         {
-            var kv = Kvs[i];
-            budget?.Charge(0, (long)kv.Key.Length + kv.Stored.Length);
+            var copyBytes = 0;
+            var kv = Kvs is Records records ? records.Get(i, out copyBytes) : Kvs[i];
+            budget?.Charge(copyBytes, (long)kv.Key.Length + kv.Stored.Length);
             kvs.Add(kv);
         }
 
@@ -46,6 +47,13 @@ public sealed record KeySelection(IReadOnlyList<KeyValue> Kvs, bool More, long C
         public int Count => count;
 
         public KeyValue this[int index] => versions[index].ToKeyValue(keysOnly);
+
+        public KeyValue Get(int index, out int copyBytes)
+        {
+            var version = versions[index];
+            copyBytes = version.CopyBytes;
+            return version.ToKeyValue(keysOnly);
+        }
 
         public IEnumerator<KeyValue> GetEnumerator() => Enumerable.Range(0, count).Select(i => this[i]).GetEnumerator();
 

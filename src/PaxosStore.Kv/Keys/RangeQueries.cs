@@ -88,15 +88,16 @@ internal static class RangeQueries
             SortTarget.Version => versions.Sort(version => version.Version, order: null, descending, wanted),
             SortTarget.Create => versions.Sort(version => version.CreateRevision, order: null, descending, wanted),
             SortTarget.Mod => versions.Sort(version => version.ModRevision, order: null, descending, wanted),
-            SortTarget.Value => versions.Sort(
-                version => version.Value.Load(loaded),
-                ValueSorts.ByBytes,
-                descending,
-                wanted
-            ),
+            SortTarget.Value => versions.Sort(LoadValue, ValueSorts.ByBytes, descending, wanted),
             _ => descending ? versions.Reverse(wanted) : versions,
         };
         return Limit(sorted, op, count);
+
+        ReadOnlyMemory<byte> LoadValue(KeyVersion version)
+        {
+            reader.Budget?.Charge(version.CopyBytes, 0);
+            return version.Value.Load(loaded);
+        }
     }
 
     private static KeySelection Limit(KeyList versions, RangeOp op, long count)

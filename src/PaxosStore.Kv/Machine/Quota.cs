@@ -131,8 +131,15 @@ internal readonly struct Quota(KvState state)
     public KvErrorCode Error => SharedFree.Bytes < 0 ? KvErrorCode.NoSpace : KvErrorCode.NoMemory;
 
     /// <summary>The most that the state may take for a moment. A member can still load a snapshot of that.</summary>
-    private long MaxUsedMemoryBytes =>
-        Math.Max(Math.Min(Limit.MemoryBytes, long.MaxValue / 16) + Reserve.MemoryBytes, Live.MemoryBytes) / 4 * 9;
+    private long MaxUsedMemoryBytes
+    {
+        get
+        {
+            // A small quota makes no member short of memory.
+            var limit = Math.Max(Limit.MemoryBytes, state.Cluster.Settings.MemoryBytes);
+            return Math.Max(Math.Min(limit, long.MaxValue / 16) + Reserve.MemoryBytes, Live.MemoryBytes) / 4 * 9;
+        }
+    }
 
     private Footprint Limit => state.Cluster.Settings.Limit;
 

@@ -1,4 +1,5 @@
 using System.Collections;
+using System.Runtime.InteropServices;
 
 namespace PaxosStore.Kv.Mvcc;
 
@@ -16,6 +17,9 @@ internal readonly record struct KeyReference(KeyEntry Entry, int Position = 0)
 /// </summary>
 internal sealed class KeyList(List<KeyReference> references) : IReadOnlyList<KeyVersion>
 {
+    /// <summary>The memory for each version during <see cref="SortByRevision"/>.</summary>
+    public const int SortBytesPerKey = 32;
+
     public int Count => references.Count;
 
     public KeyVersion this[int index] => references[index].Version;
@@ -29,6 +33,18 @@ internal sealed class KeyList(List<KeyReference> references) : IReadOnlyList<Key
             ? references.OrderByDescending(found => getField(found.Version), order)
             : references.OrderBy(found => getField(found.Version), order);
         return new KeyList([.. sorted.Take(count)]);
+    }
+
+    /// <summary>Sorts in place, with 16 more bytes for each version. Those of one revision keep their order.</summary>
+    public void SortByRevision()
+    {
+        var order = new (long Revision, int Index)[Count];
+        for (var i = 0; i < order.Length; i++)
+        {
+            order[i] = (this[i].ModRevision, i);
+        }
+
+        order.AsSpan().Sort(CollectionsMarshal.AsSpan(references));
     }
 
     /// <summary>Returns the last versions, the last one first.</summary>

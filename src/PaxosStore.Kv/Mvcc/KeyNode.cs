@@ -175,17 +175,18 @@ internal sealed class KeyNode : KeyEntry
     /// <summary>Packs the keys from before a revision in the first leaves that have some. No sum changes.</summary>
     /// <param name="revision">The compact revision.</param>
     /// <param name="builder">An empty builder.</param>
-    /// <param name="leaves">The number of leaves that it may still pack.</param>
-    public void Pack(long revision, KeyRun.Builder builder, ref long leaves)
+    /// <param name="keys">The number of keys that it may still pack. It always finishes a leaf.</param>
+    public void Pack(long revision, KeyRun.Builder builder, ref long keys)
     {
         if (Slots[0] is not KeyNode)
         {
+            var builtBefore = builder.BuiltKeys;
             PackLeaf(revision, builder);
-            leaves--;
+            keys -= Math.Max(Capacity, builder.BuiltKeys - builtBefore);
             return;
         }
 
-        for (var index = 0; index < _count && leaves > 0; )
+        for (var index = 0; index < _count && keys > 0; )
         {
             if (Slots[index].UnpackedSince >= revision)
             {
@@ -193,7 +194,7 @@ internal sealed class KeyNode : KeyEntry
                 continue;
             }
 
-            OwnChild(index).Pack(revision, builder, ref leaves);
+            OwnChild(index).Pack(revision, builder, ref keys);
             MergeIfSmall(index);
 
             // A merge may have brought two short runs together, also in the child before this one.

@@ -260,6 +260,9 @@ internal sealed class KeyRun : KeyEntry
         /// <summary>Gets the number of keys in all runs so far, which measures the work.</summary>
         public long BuiltKeys { get; private set; }
 
+        /// <summary>Gets the memory of all runs so far.</summary>
+        public long BuiltBytes { get; private set; }
+
         /// <summary>Adds a run, or a version that is no tombstone.</summary>
         public void Add(KeyEntry entry)
         {
@@ -287,6 +290,7 @@ internal sealed class KeyRun : KeyEntry
             var block = new Block(_records.Written.ToArray(), locations, _whole.Count > 0 ? [.. _whole] : []);
             var run = new KeyRun(_first!, block, start: 0, _totals, cutAt: long.MaxValue);
             BuiltKeys += Count;
+            BuiltBytes += block.Bytes.Length + (_locations.Count * sizeof(long)) + Costs.CutBytes;
             _records.Clear();
             _locations.Clear();
             _whole.Clear();

@@ -76,11 +76,11 @@ internal static class KeyTree
         return root;
     }
 
-    /// <summary>Packs the keys from before the compact revision, in at most so many leaves.</summary>
-    public static KeyNode Pack(KeyNode root, long compactRevision, KeyRun.Builder builder, long leaves, long edit)
+    /// <summary>Packs about so many of the keys from before the compact revision.</summary>
+    public static KeyNode Pack(KeyNode root, long compactRevision, KeyRun.Builder builder, long keys, long edit)
     {
         root = root.OwnedBy(edit);
-        root.Pack(compactRevision, builder, ref leaves);
+        root.Pack(compactRevision, builder, ref keys);
         return Shorten(root);
     }
 
@@ -114,6 +114,28 @@ internal static class KeyTree
         var adder = new SizeAdder();
         Traverse(root, range, ref adder);
         return adder.Size;
+    }
+
+    /// <summary>Returns the key that has a byte of the live data, which begins at 0 with the first key. O(log n).</summary>
+    public static KeyVersion FindAtByte(KeyEntry entry, long offset)
+    {
+        if (entry is KeyVersion version)
+        {
+            return version;
+        }
+
+        IEnumerable<KeyEntry> children = entry is KeyNode node ? node.Entries.ToArray() : Heads(entry);
+        foreach (var child in children)
+        {
+            if (offset < child.LiveSize.Bytes)
+            {
+                return FindAtByte(child, offset);
+            }
+
+            offset -= child.LiveSize.Bytes;
+        }
+
+        throw new ArgumentOutOfRangeException(nameof(offset));
     }
 
     /// <summary>

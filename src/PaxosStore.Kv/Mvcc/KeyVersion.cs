@@ -48,6 +48,9 @@ internal sealed class KeyVersion : KeyEntry
     /// <summary>Whether a <see cref="KeyRun"/> has made this object for one reader. Another read gets another.</summary>
     public bool IsTemporary { get; set; }
 
+    /// <summary>The memory of the key and the value that a reader has of its own, and so must pay for.</summary>
+    public int CopyBytes => IsTemporary ? 64 + Key.Length + (IsLarge ? 32 : Value.Length) : 0;
+
     /// <summary>Whether it is the newest version of its key, as an event. Only the apply thread uses it.</summary>
     public bool IsNewestEvent { get; set; }
 

@@ -64,9 +64,28 @@ internal readonly record struct MvccReader(KeyNode? Root, long Revision, long Co
     /// <summary>Returns the first versions in a range of internal keys that are live at a revision.</summary>
     public KeyList LiveAt(in KeyRange inner, long revision, int limit = int.MaxValue)
     {
-        var collector = new LiveCollector(this, limit);
+        var collector = new LiveCollector(this, limit, []);
         KeyTree.Walk(Root, inner, revision, ref collector);
         return new KeyList(collector.Versions);
+    }
+
+    /// <summary>Returns the versions that are live at a revision, ordered by their revisions and then by key.</summary>
+    /// <param name="ranges">Ranges of internal keys that do not overlap.</param>
+    /// <param name="revision">A readable revision.</param>
+    public KeyList LiveByRevision(KeyRange[] ranges, long revision)
+    {
+        var root = Root;
+        var count = ranges.Sum(range => KeyTree.Count(root, range, revision));
+        Budget?.Charge(count * KeyList.SortBytesPerKey, 0);
+        var collector = new LiveCollector(this, int.MaxValue, new List<KeyReference>((int)count));
+        foreach (var range in ranges.OrderBy(range => range.Start.ToArray(), ByteOrder.Instance))
+        {
+            KeyTree.Walk(root, range, revision, ref collector);
+        }
+
+        var versions = new KeyList(collector.Versions);
+        versions.SortByRevision();
+        return versions;
     }
 
     /// <summary>Returns the live versions whose internal keys start with <paramref name="prefix"/>.</summary>
@@ -75,9 +94,9 @@ internal readonly record struct MvccReader(KeyNode? Root, long Revision, long Co
     /// <summary>Counts the live internal keys with a prefix, in logarithmic time.</summary>
     public long CountUnder(byte[] prefix) => KeyTree.Count(Root, KeyRange.Prefix(prefix), LatestRevision);
 
-    private readonly struct LiveCollector(MvccReader reader, int limit) : IKeyVisitor
+    private readonly struct LiveCollector(MvccReader reader, int limit, List<KeyReference> found) : IKeyVisitor
     {
-        public List<KeyReference> Versions { get; } = [];
+        public List<KeyReference> Versions => found;
 
         public bool Visit(KeyVersion version, KeyReference reference)
         {

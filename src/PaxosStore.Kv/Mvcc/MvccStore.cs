@@ -29,14 +29,15 @@ internal sealed class MvccStore
     // more than twice that size, so a steady writer cannot add versions faster than they are freed.
     private const int WrittenBytesPerTrim = 64;
 
-    // A batch packs this many leaves, and one more for each 128 bytes that the batch before it has written.
-    private const int MinPackedLeaves = 128;
+    // A batch packs this many keys, and two runs for each version that the batch before it has written.
+    private const int MinPackedKeys = 4_096;
 
     private readonly PinnedVersions _pinned = new();
     private readonly KeyRun.Builder _builder = new();
     private PackingCounts _packing;
     private long _writing;
     private long _unitsAtLastTrim;
+    private long _endAtLastTrim;
     private long _otherUnits;
     private Footprint _supersededVersions;
     private long _maxPutBytes = long.MaxValue;
@@ -123,7 +124,9 @@ internal sealed class MvccStore
     /// </summary>
     public long LastTombstoneBytes { get; private set; }
 
-    /// <summary>The memory of all versions that were compacted since this node loaded the state.</summary>
+    /// <summary>
+    /// The memory of all that was compacted or packed since this node loaded the state. An older view still holds it.
+    /// </summary>
     public long CompactedBytes { get; private set; }
 
     /// <summary>The size of all versions that this node has added, in the units of <see cref="WorkBudget"/>.</summary>
@@ -558,7 +561,7 @@ internal sealed class MvccStore
 
         // TrimSlice frees history in proportion to the units written since its last run. Without this reset, it would
         // take the inherited counter for one huge write, and stall the next batch by freeing everything at once.
-        _unitsAtLastTrim = WrittenUnits;
+        (_unitsAtLastTrim, _endAtLastTrim) = (WrittenUnits, History.End);
     }
 
     /// <summary>Bumps the revision and compacts all history. The latest versions stay readable.</summary>
@@ -693,7 +696,8 @@ internal sealed class MvccStore
     {
         var earned = (WrittenUnits - _unitsAtLastTrim) * Costs.WrittenBytesPerUnit / WrittenBytesPerTrim;
         var slice = MinTrimPerBatch + earned;
-        _unitsAtLastTrim = WrittenUnits;
+        var keys = MinPackedKeys + ((History.End - _endAtLastTrim) * 2 * KeyRun.MaxKeys);
+        (_unitsAtLastTrim, _endAtLastTrim) = (WrittenUnits, History.End);
         if (through <= 0)
         {
             return;
@@ -727,7 +731,9 @@ internal sealed class MvccStore
         History.DropBelow(through, _pinned.HasPins);
         if (NeedsPacking)
         {
-            Root = KeyTree.Pack(Root!, through, _builder, leaves: MinPackedLeaves + (earned / 2), Edit);
+            var builtBefore = _builder.BuiltBytes;
+            Root = KeyTree.Pack(Root!, through, _builder, keys, Edit);
+            CompactedBytes += _builder.BuiltBytes - builtBefore;
         }
     }
 

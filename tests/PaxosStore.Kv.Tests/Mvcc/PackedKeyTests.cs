@@ -158,6 +158,38 @@ public sealed class PackedKeyTests
         }
     }
 
+    [Fact]
+    public void Neither_a_backup_nor_the_search_for_the_largest_prefix_holds_the_keys_unpacked()
+    {
+        Load(keys: 2_000, valueBytes: 8);
+        _store.Put("/big/a/1", new string('v', 300_000));
+        _store.Put("/big/a/2", new string('v', 300_000));
+        Compact();
+        var all = new KeyRange(default, ReadOnlyMemory<byte>.Empty);
+
+        var versions = _store.View.Reader.LiveByRevision([all], _store.View.CompactRevision);
+
+        Assert.NotSame(versions[0], versions[0]);
+        Assert.Equal(
+            [.. Enumerable.Range(0, 2_000).Select(i => $"{i:D8}"), "/big/a/1", "/big/a/2", "last"],
+            versions.Select(version => System.Text.Encoding.UTF8.GetString(version.Name.Span))
+        );
+        Assert.Equal(("/big/a/", 600_000 + (2 * 208)), History.Inventory.FindLargest(_store.View, count: 1).Single());
+    }
+
+    [Fact]
+    public void What_packing_replaces_counts_against_those_who_hold_an_older_view()
+    {
+        Load(keys: 20_000, valueBytes: 100);
+        _store.Put("last", "");
+        _store.Run(new CompactCommand(_store.View.Revision));
+        var before = _store.State.Memory.DiscardedBytes;
+
+        Settle();
+
+        Assert.InRange(_store.State.Memory.DiscardedBytes - before, 20_000 * 100, 20_000 * 150);
+    }
+
     private void Load(int keys, int valueBytes, int first = 0)
     {
         var puts = Enumerable.Range(first, keys).Select(i => new PutOp(Bytes.Of($"{i:D8}"), new byte[valueBytes]));
@@ -242,7 +274,9 @@ public sealed class KeyMemoryTests(Xunit.Abstractions.ITestOutputHelper output)
         {
             var (heap, counted) = (GC.GetTotalMemory(forceFullCollection: true) - empty, store.View.Used.MemoryBytes);
             output.WriteLine($"{stage}: {heap:N0} bytes on the heap, {counted:N0} counted");
-            Assert.InRange(heap, counted / 3, (counted / 4 * 5) + (1 << 20));
+
+            // The constant is for the table of compacted deletes, and for the empty chunks of the history.
+            Assert.InRange(heap, counted / 2, (counted / 10 * 11) + (2 << 20));
         }
     }
 

@@ -57,6 +57,14 @@ internal sealed partial class FileChecks(Simulation sim, Plan plan, SimMember[] 
         checker.CheckSnapshot(node.Index, covers, node.State);
     }
 
+    /// <summary>Checks that a garbage collection has given up no file that the state refers to.</summary>
+    public static void CheckCollection(SimMember node)
+    {
+        var files = node.Files!;
+        var isIntact = StoredValues.Of(files.Machine.View).All(value => !files.Values.IsFreed(value.Location));
+        Check(isIntact, "value lost", $"n{node.Index + 1} has retired a file that its state needs");
+    }
+
     /// <summary>Checks a member that has just taken space for a write of its journal.</summary>
     public void CheckSizes(SimMember node)
     {

@@ -163,6 +163,7 @@ internal sealed partial class MemberFiles : ISnapshotHost, IHistoryHost
     private void End(Action<Exception?> then, Exception? error)
     {
         var (kept, failure) = (_keeper!.Kept, _keeper.Status.Error);
+        FileChecks.CheckCollection(_node);
         RunMutants();
         then(error);
         _sim.Counters.Snapshots += ReferenceEquals(kept, _keeper.Kept) ? 0 : 1;

@@ -117,7 +117,8 @@ internal sealed class EtcdApi(Security? security, int keys = 10_000, int valueBy
     private static async Task ProbeAsync(EtcdConnection connection) =>
         await connection.Kv.RangeAsync(new RangeRequest { Key = Prefix }, deadline: Deadline);
 
-    private ByteString Key(int index) => ByteString.CopyFromUtf8("load/" + $"{index:x}".PadLeft(KeyBytes - Prefix.Length, '0'));
+    private ByteString Key(int index) =>
+        ByteString.CopyFromUtf8("load/" + $"{index:x}".PadLeft(KeyBytes - Prefix.Length, '0'));
 
     private ByteString RandomKey() => Key(Random.Shared.Next(keys));
 

@@ -15,7 +15,8 @@ internal sealed class PauseMeter
         lock (_gate)
         {
             var now = Stopwatch.GetTimestamp();
-            LongestMs = _lastAt == 0 ? 0 : Math.Max(LongestMs, Stopwatch.GetElapsedTime(_lastAt, now).TotalMilliseconds);
+            LongestMs =
+                _lastAt == 0 ? 0 : Math.Max(LongestMs, Stopwatch.GetElapsedTime(_lastAt, now).TotalMilliseconds);
             _lastAt = now;
         }
     }

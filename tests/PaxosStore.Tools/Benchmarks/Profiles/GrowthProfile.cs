@@ -136,7 +136,13 @@ internal sealed class GrowthProfile : IProfile
         }
     }
 
-    private sealed record Run(double LoadedPerSecond, double LoadingPause, Sample Puts, double RestartSeconds, Usage Restarted)
+    private sealed record Run(
+        double LoadedPerSecond,
+        double LoadingPause,
+        Sample Puts,
+        double RestartSeconds,
+        Usage Restarted
+    )
     {
         public override string ToString() =>
             $"loading {LoadedPerSecond:N0}/s; {Puts}; pauses {LoadingPause:N0} and {Puts.LongestPause:N0} ms; "
