@@ -37,6 +37,7 @@ internal sealed class SignInMonitor
     private const int MinFailures = 3;
     private static readonly TimeSpan MinDuration = TimeSpan.FromSeconds(5);
 
+    private static readonly TimeSpan MinServiceTime = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan Recent = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan Memory = TimeSpan.FromHours(1);
 
@@ -75,6 +76,11 @@ internal sealed class SignInMonitor
     {
         var now = Now;
         var use = _uses.GetValueOrDefault(client) ?? Add(client, now);
+        if (!use.IsRunning(now))
+        {
+            use.RunsSince = now;
+        }
+
         use.WorkedAt = now;
         use.UsesCertificate = usesCertificate;
         presence?.MoveTo(use);
@@ -138,16 +144,21 @@ internal sealed class SignInMonitor
 
     /// <summary>
     /// A failure without a user may come from any program at its address. It is blamed only on a service that was
-    /// running there when the failures began, and that has been silent since.
+    /// running there when the failures began, and that has been silent since. A single command is no service.
     /// </summary>
     private static bool Concerns(string user, Streak streak, ClientKey client, Use use) =>
-        use.WorkedAt <= streak.FirstAt && (user.Length > 0 ? user == client.User : streak.FirstAt - use.RanAt < Recent);
+        use.WorkedAt <= streak.FirstAt
+        && (
+            user.Length > 0
+                ? user == client.User
+                : streak.FirstAt - use.RanAt < Recent && use.RanAt - use.RunsSince >= MinServiceTime
+        );
 
     private static ActiveClient Describe(ClientKey client, Use use, TimeSpan now) =>
         new(client.User, client.Address, client.Api)
         {
             UsesCertificate = use.UsesCertificate,
-            IsRunning = use.HasOpenRequest || now - use.RanAt < Recent,
+            IsRunning = use.IsRunning(now),
         };
 
     private Streak Extend(string user, string address, string reason)
@@ -205,7 +216,7 @@ internal sealed class SignInMonitor
     }
 
     /// <summary>Requests write these times without a lock. Any recent value will do.</summary>
-    internal sealed class Use(SignInMonitor? monitor)
+    private sealed class Use(SignInMonitor monitor) : IPresentClient
     {
         private int _openRequests;
 
@@ -214,40 +225,17 @@ internal sealed class SignInMonitor
         /// <summary>Gets the time at which the last request has ended.</summary>
         public TimeSpan RanAt { get; private set; } = -Memory;
 
+        /// <summary>Gets or sets the time of the first request after a long silence.</summary>
+        public TimeSpan RunsSince { get; set; }
+
         public bool UsesCertificate { get; set; }
 
         public bool HasOpenRequest => _openRequests > 0;
 
+        public bool IsRunning(TimeSpan now) => HasOpenRequest || now - RanAt < Recent;
+
         public void AddOpenRequests(int count) => Interlocked.Add(ref _openRequests, count);
 
-        public void OnRequestEnded() => RanAt = monitor?.Now ?? RanAt;
-    }
-
-    /// <summary>Makes a request or a stream count as a running client, until a minute after its end.</summary>
-    internal sealed class Presence
-    {
-        private static readonly Use Ended = new(monitor: null);
-
-        private Use? _use;
-
-        /// <summary>A ZooKeeper client signs in on its open connection, and then counts only as that user.</summary>
-        public void MoveTo(Use use)
-        {
-            var before = _use;
-            if (before != use && before != Ended && Interlocked.CompareExchange(ref _use, use, before) == before)
-            {
-                use.AddOpenRequests(1);
-                before?.AddOpenRequests(-1);
-            }
-        }
-
-        public void End()
-        {
-            if (Interlocked.Exchange(ref _use, Ended) is { } use && use != Ended)
-            {
-                use.OnRequestEnded();
-                use.AddOpenRequests(-1);
-            }
-        }
+        public void OnRequestEnded() => RanAt = monitor.Now;
     }
 }
