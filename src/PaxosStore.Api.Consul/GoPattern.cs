@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using PaxosStore.Kv.Memory;
 
 namespace PaxosStore.Api.Consul;
 
@@ -10,8 +11,6 @@ internal sealed class GoPattern : IDisposable
 {
     private const int MaxLength = 1_024;
     private const int MaxSets = 80;
-    private const long MinBytes = 128 << 10;
-    private const long BytesPerSetPair = 3 << 10;
 
     private static readonly TimeSpan MatchTimeout = TimeSpan.FromSeconds(1);
 
@@ -36,7 +35,7 @@ internal sealed class GoPattern : IDisposable
             );
         }
 
-        Charge(MinBytes + (BytesPerSetPair * sets * sets));
+        Charge(MemoryFactors.PatternBytes + (MemoryFactors.PerPatternSetPair * sets * sets));
         try
         {
             _regex = new Regex(

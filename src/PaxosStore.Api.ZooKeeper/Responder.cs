@@ -187,7 +187,7 @@ internal sealed class Responder(
 
     private ImmutableArray<AclEntry> GetVisibleAcl(Znode node, IReadBudget budget)
     {
-        budget.Charge(0, (long)node.Acl.Count * IReadBudget.RecordBytes);
+        budget.Charge(0, (long)node.Acl.Count * MemoryFactors.RecordBytes);
         var acl = node.Acl.Unpack();
         return node.Acl.Allows(identity.Ids, ZnodeRights.Admin) ? acl : [.. acl.Select(WithoutHash)];
     }
@@ -225,7 +225,7 @@ internal sealed class Responder(
     {
         var count =
             set.Data.Length + set.Exist.Length + set.Children.Length + set.Persistent.Length + set.Recursive.Length;
-        budget.Charge(0, (long)count * IReadBudget.RecordBytes);
+        budget.Charge(0, (long)count * MemoryFactors.RecordBytes);
         var data = ImmutableArray.CreateRange(set.Data, path => Missed(tree.Find(path)?.Stat.Mzxid, ZnodeChange.Data));
         var exist = ImmutableArray.CreateRange(set.Exist, path =>
             tree.Find(path) is null ? ZnodeChange.None : ZnodeChange.Created

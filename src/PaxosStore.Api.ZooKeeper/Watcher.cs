@@ -26,9 +26,6 @@ internal sealed class Watcher(
 
     private const WatchKinds OneShot = WatchKinds.Data | WatchKinds.Children;
 
-    // The memory of a watched path: an entry in _watches, and a dictionary of watchers in the WatchTable.
-    private const int PathBytes = 416;
-    private const int EventBytes = 128;
     private const int MinTrimmedCapacity = 64;
 
     // Guards the changes of the watches. The table never takes it.
@@ -82,7 +79,7 @@ internal sealed class Watcher(
         // Charge the memory before changing anything, so that a refusal leaves no half-registered watch.
         if (before == WatchKinds.None)
         {
-            Charge(PathBytes, path);
+            Charge(MemoryFactors.ZnodeWatchBytes, path);
         }
 
         lock (_watchesGate)
@@ -103,7 +100,7 @@ internal sealed class Watcher(
     /// <exception cref="KvException">The member has no memory for the event.</exception>
     public void Enqueue(long revision, ZnodeChange change, string path)
     {
-        Charge(EventBytes, path);
+        Charge(MemoryFactors.ZnodeEventBytes, path);
         _events.Enqueue(new ZnodeEvent(revision, change, path, default));
     }
 
@@ -160,7 +157,7 @@ internal sealed class Watcher(
         while (_events.TryPeek(out var next) && next.Revision <= through)
         {
             output.Event(next.Change, next.Path, next.Revision);
-            account.Memory.Release(GetSize(EventBytes, _events.Dequeue().Path));
+            account.Memory.Release(GetSize(MemoryFactors.ZnodeEventBytes, _events.Dequeue().Path));
         }
 
         if (IsOversized(_events.Count, _events.Capacity))
@@ -171,7 +168,7 @@ internal sealed class Watcher(
 
     public void Dispose() => Array.ForEach(ListPaths(), path => Set(path, WatchKinds.None));
 
-    private static long GetSize(int overhead, string path) => overhead + (2L * path.Length);
+    private static long GetSize(int overhead, string path) => overhead + (sizeof(char) * path.Length);
 
     private void Charge(int overhead, string path)
     {
@@ -184,7 +181,7 @@ internal sealed class Watcher(
     private void Remove(string path)
     {
         _watches.Remove(path);
-        account.Memory.Release(GetSize(PathBytes, path));
+        account.Memory.Release(GetSize(MemoryFactors.ZnodeWatchBytes, path));
         if (IsOversized(_watches.Count, _watches.Capacity))
         {
             _watches.TrimExcess();

@@ -12,9 +12,6 @@ namespace PaxosStore.Kv;
 /// </summary>
 public sealed class ComparisonPlan
 {
-    /// <summary>The memory of the plan for one value, and of its outcome.</summary>
-    private const int StepBytes = 192;
-
     private readonly ulong _historyId;
     private readonly long _revision;
     private readonly List<Part> _parts;
@@ -40,7 +37,7 @@ public sealed class ComparisonPlan
     public bool IsDone => _done == _steps.Length;
 
     /// <summary>Gets the memory of the plan.</summary>
-    public long Bytes => (long)_steps.Length * StepBytes;
+    public long Bytes => (long)_steps.Length * MemoryFactors.ComparisonBytes;
 
     /// <summary>Gets whether the request only tests for equality, which a damaged value answers by its hash.</summary>
     public bool OnlyTestsEquality => _parts.TrueForAll(part => part.Comparison.IsEquality);
@@ -75,7 +72,7 @@ public sealed class ComparisonPlan
 
             visits += view.Reader.CostOf(new RangeOp(comparison.Range));
             var versions = comparison.FindVersions(view.Reader);
-            view.Reader.Budget?.Charge((long)versions.Count * StepBytes, 0);
+            view.Reader.Budget?.Charge((long)versions.Count * MemoryFactors.ComparisonBytes, 0);
             bytes += versions.Sum(version => (long)version.Value.Length);
             if (bytes > Costs.MaxComparedBytes)
             {
@@ -97,10 +94,10 @@ public sealed class ComparisonPlan
         var values = new List<ILoadable<ReadOnlyMemory<byte>>>();
         for (var (next, bytes) = (_done, 0L); next < _steps.Length && bytes < maxBytes; next++)
         {
-            budget.Charge(IReadBudget.RecordBytes, 0);
+            budget.Charge(MemoryFactors.RecordBytes, 0);
             var value = GetValue(_steps[next]);
             values.Add(value);
-            bytes += IReadBudget.RecordBytes + value.Length;
+            bytes += MemoryFactors.RecordBytes + value.Length;
         }
 
         return values;

@@ -13,12 +13,6 @@ internal sealed class AgentConnections(TimeProvider time, RefusalLog log)
     /// <summary>The bytes that the transport may receive before anybody reads them.</summary>
     public const int ReadAheadBytes = 8 << 10;
 
-    // The fixed memory of a client: its connection, the read-ahead, one request, and the connection to the server.
-    private const int ConnectionBytes = 48 << 10;
-
-    // The web server, the proxy and the HTTP client each keep copies of a request's target.
-    private const int BytesPerHeaderByte = 16;
-
     private readonly MemoryAccount _memory = MemoryAccount.WithCapacity(
         GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 2
     );
@@ -48,14 +42,14 @@ internal sealed class AgentConnections(TimeProvider time, RefusalLog log)
         public bool TryOpen()
         {
             Open();
-            return ChargeOrClose(ConnectionBytes);
+            return ChargeOrClose(MemoryFactors.AgentConnectionBytes);
         }
 
         public bool ChargeHeaders(long length)
         {
             var growth = Math.Max(0, length - _maxHeaderLength);
             _maxHeaderLength += growth;
-            return growth == 0 || ChargeOrClose(BytesPerHeaderByte * growth);
+            return growth == 0 || ChargeOrClose(MemoryFactors.PerAgentHeaderByte * growth);
         }
 
         protected override void OnCancelled()

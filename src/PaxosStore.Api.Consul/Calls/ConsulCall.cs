@@ -9,6 +9,7 @@ using PaxosStore.Api.Consul.Filtering;
 using PaxosStore.Api.Consul.Json;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Memory;
 
 namespace PaxosStore.Api.Consul.Calls;
 
@@ -176,7 +177,7 @@ internal sealed partial class ConsulCall
         while ((read = await Http.Request.Body.ReadAsync(buffer.Memory, Aborted)) > 0)
         {
             CheckSize(body.Length + read);
-            Account.Memory.ChargeInput(3 * (body.Length + read));
+            Account.Memory.ChargeInput(MemoryFactors.PerBufferedByte * (body.Length + read));
             body.Write(buffer.Memory.Span[..read]);
         }
 
@@ -200,7 +201,7 @@ internal sealed partial class ConsulCall
         where T : class
     {
         var body = await ReadBodyAsync();
-        await Account.BeginDecodingAsync(2 * DecodingCost.OfJson(new ReadOnlySequence<byte>(body)));
+        await Account.BeginDecodingAsync(MemoryFactors.ConsulJsonCopies * DecodingCost.OfJson(new ReadOnlySequence<byte>(body)));
         var json = body.AsSpan().Trim(" \t\r\n"u8);
         var isEmpty = json.IsEmpty || json.SequenceEqual("null"u8);
         return isEmpty ? null : RequestDecoder.Decode(json, ConsulJson.Contract<T>(), errorPrefix);

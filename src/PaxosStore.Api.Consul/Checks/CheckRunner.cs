@@ -26,11 +26,6 @@ internal sealed class CheckRunner(
 {
     private static readonly int MaxConcurrentProbes = ConnectionLimit.MaxAuxiliarySockets;
 
-    // The memory of a running probe: a fixed part, and a part for each character of its check. The probe holds that
-    // text several times: in the record, the parsed definition and the request.
-    private const int ProbeBytes = 16 << 10;
-    private const int BytesPerCharacter = 8;
-
     // The interval between reloads of the checks, as a multiple of a reload's duration. This keeps frequent changes
     // from using much CPU time.
     private const int RefreshDelayFactor = 20;
@@ -191,7 +186,7 @@ internal sealed class CheckRunner(
         using var memory = new ProbeMemory(accounts.Memory);
         try
         {
-            memory.Charge(ProbeBytes);
+            memory.Charge(MemoryFactors.ProbeBytes);
             if (scheduled.IsAlias)
             {
                 // An alias check reads all checks of its target node, so many aliases take quadratic time. Run them in
@@ -207,7 +202,7 @@ internal sealed class CheckRunner(
             }
 
             var characters = check.Name.Length + check.Notes.Length + check.Output.Length + check.Definition.Length;
-            memory.Charge((long)BytesPerCharacter * characters);
+            memory.Charge((long)MemoryFactors.PerCheckCharacter * characters);
             var definition = CheckDefinition.Parse(check.Definition);
             var deadline = Now + CheckProbe.TimeoutOf(definition) + MaxResultDelay;
             var result =

@@ -5,6 +5,7 @@ using System.Net.Sockets;
 using System.Security.Cryptography.X509Certificates;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Kv.Consul;
+using PaxosStore.Kv.Memory;
 
 namespace PaxosStore.Api.Consul.Checks;
 
@@ -17,8 +18,6 @@ internal sealed class ProbeConnector(
 )
 {
     private const int MaxReceivedBytes = 4 << 20;
-    private const int StreamBytes = 32 << 10;
-    private const int TlsBytes = 64 << 10;
 
     private long _receivedBytes;
 
@@ -53,7 +52,7 @@ internal sealed class ProbeConnector(
 
     internal async ValueTask<Stream> OpenStreamAsync(DnsEndPoint target, bool useTls, CancellationToken cancellation)
     {
-        memory?.Charge(StreamBytes + (useTls ? TlsBytes : 0));
+        memory?.Charge(MemoryFactors.ProbeConnectionBytes + (useTls ? MemoryFactors.ProbeTlsBytes : 0));
         var addresses = await resolver.ResolveAsync(target, nodeAddress, cancellation);
         var stream = new MeteredStream(await Dialer.ConnectAsync(addresses, target.Port, cancellation), this);
         if (!useTls)
@@ -121,8 +120,8 @@ internal sealed class ProbeConnector(
             throw new IOException($"the target sent more than {MaxReceivedBytes} bytes");
         }
 
-        // Charge twice the size, because each byte of a header becomes a two-byte character in a string.
-        memory?.Charge(2L * bytes);
+        // Each byte of a header becomes a character in a string.
+        memory?.Charge((long)sizeof(char) * bytes);
     }
 
     private sealed class MeteredStream(Socket socket, ProbeConnector connector)

@@ -9,6 +9,7 @@ using PaxosStore.Api.Consul.State;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Consul;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Consul.Dns;
@@ -27,7 +28,6 @@ internal sealed class DnsResponder(
 ) : IDnsResponder
 {
     private const int MaxAliasDepth = 3;
-    private const int QueryBytes = 8 << 10;
 
     // Waiting longer is useless, because a resolver gives up and repeats its query after a few seconds.
     private static readonly TimeSpan MaxHold = TimeSpan.FromSeconds(1);
@@ -48,7 +48,7 @@ internal sealed class DnsResponder(
         account.Memory.Subject = "a DNS query";
         try
         {
-            account.Memory.ChargeInput(QueryBytes);
+            account.Memory.ChargeInput(MemoryFactors.DnsQueryBytes);
             if (outages.Refuses(acceptsStale: true))
             {
                 throw new KvException(KvErrorCode.OutOfService);

@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using System.Net;
 using System.Net.Sockets;
 using ARSoft.Tools.Net.Dns;
+using PaxosStore.Kv.Memory;
 
 namespace PaxosStore.Api.Consul.Dns;
 
@@ -63,10 +64,6 @@ internal sealed class DnsTcpTransport(IPEndPoint address, int timeoutMs, ClientA
 
     private sealed class Connection(DnsTcpTransport transport, Socket socket, int timeoutMs) : IServerConnection
     {
-        // The parsed message is much larger than its bytes: a compressed name takes two bytes on the wire, and becomes
-        // an object with all its labels.
-        private const int MemoryPerByte = 16;
-
         private readonly NetworkStream _stream = new(socket, ownsSocket: true);
         private TaskCompletionSource? _answered;
         private ConnectionTable.Place? _place;
@@ -170,7 +167,7 @@ internal sealed class DnsTcpTransport(IPEndPoint address, int timeoutMs, ClientA
                 return;
             }
 
-            if (!_account.TryCharge(MemoryPerByte * (messageBytes - _largestMessage)))
+            if (!_account.TryCharge(MemoryFactors.PerDnsByte * (messageBytes - _largestMessage)))
             {
                 _account.OnRefused();
                 socket.Dispose();

@@ -12,7 +12,7 @@ internal sealed class LoadService(RequestMonitor monitor) : Load.LoadBase
     public override Task<TopReply> Top(TopRequest request, ServerCallContext context)
     {
         var (duration, rows) = monitor.Table.Read();
-        context.Store().Account.Charge((long)rows.Count * IReadBudget.RecordBytes, 0);
+        context.Store().Account.Charge((long)rows.Count * MemoryFactors.RecordBytes, 0);
         return Task.FromResult(ToWire(duration, rows));
     }
 

@@ -7,6 +7,7 @@ using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using PaxosStore.Api.Etcd.Translation;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Etcd.Calls;
@@ -142,8 +143,8 @@ internal sealed class GrpcExchange(string name, HttpContext http, GrpcMessages m
                     throw EtcdErrors.ReceivedTooMuch;
                 }
 
-                // Charge three times the capacity: the next read may double the buffer, and both exist during the copy.
-                if (!Account.Memory.TryChargeInput(3L * plain.Capacity))
+                // The next read may double the buffer.
+                if (!Account.Memory.TryChargeInput((long)MemoryFactors.PerBufferedByte * plain.Capacity))
                 {
                     throw EtcdErrors.FromStore(KvErrorCode.Overloaded);
                 }

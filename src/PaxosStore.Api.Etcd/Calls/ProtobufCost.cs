@@ -1,6 +1,7 @@
 using System.Buffers;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
+using PaxosStore.Kv.Memory;
 
 namespace PaxosStore.Api.Etcd.Calls;
 
@@ -13,8 +14,8 @@ internal static class ProtobufCost
     /// <param name="empty">A message of the type. Its descriptor is slow to load at first.</param>
     public static long Of(in ReadOnlySequence<byte> message, IMessage empty) =>
         message.Length <= MaxUnscannedBytes
-            ? 16 * message.Length
-            : (2 * message.Length) + (CountFields(message, empty.Descriptor, depth: 0) * DecodingCost.FieldBytes);
+            ? MemoryFactors.PerShortMessageByte * message.Length
+            : (MemoryFactors.PerCopiedByte * message.Length) + (CountFields(message, empty.Descriptor, depth: 0) * MemoryFactors.FieldBytes);
 
     /// <summary>Counts the fields at all depths. The parser reports what is malformed.</summary>
     private static long CountFields(in ReadOnlySequence<byte> message, MessageDescriptor type, int depth)

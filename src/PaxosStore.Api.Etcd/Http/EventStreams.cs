@@ -3,6 +3,7 @@ using System.Text;
 using System.Threading.Channels;
 using Microsoft.AspNetCore.Http;
 using PaxosStore.Kv.Keys;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Watch;
 
@@ -18,9 +19,6 @@ internal sealed class EventStreams(StreamCancellation streams, TimeProvider time
     private const string ContentType = "text/event-stream";
     private const int BatchBytes = 256 << 10;
 
-    // The memory of the cursor in the store's index, of the timer and of the signal.
-    private const int WatchBytes = 2 << 10;
-
     // Proxies close a response that stays silent, many of them after a minute.
     private static readonly TimeSpan ProgressInterval = TimeSpan.FromSeconds(15);
 
@@ -32,7 +30,7 @@ internal sealed class EventStreams(StreamCancellation streams, TimeProvider time
         try
         {
             var after = await FindStartAsync(call, end.Token);
-            if (!call.Account.Memory.TryCharge(WatchBytes + (3L * call.Keys.Start.Length)))
+            if (!call.Account.Memory.TryCharge(MemoryFactors.EventStreamBytes + (MemoryFactors.PerWatchedByte * call.Keys.Start.Length)))
             {
                 throw new KvException(KvErrorCode.Overloaded);
             }

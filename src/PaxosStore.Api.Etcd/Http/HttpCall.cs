@@ -4,6 +4,7 @@ using System.Net;
 using System.Text;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Etcd.Http;
@@ -176,7 +177,7 @@ internal sealed class HttpCall
                 try
                 {
                     // The web server holds the body once, and the command will hold it again.
-                    Account.Memory.ChargeInput(2 * buffer.Length);
+                    Account.Memory.ChargeInput(MemoryFactors.PerCopiedByte * buffer.Length);
                     return buffer.Length <= maxBytes ? buffer.ToArray() : null;
                 }
                 finally

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Net.WebSockets;
+using PaxosStore.Kv.Memory;
 
 namespace PaxosStore.Api.Etcd.Json;
 
@@ -13,9 +14,6 @@ internal sealed class WebSocketSender(WebSocket socket, RequestAccount account, 
 
     // The fixed charge of the request covers a frame of this size.
     private const int UnchargedBytes = 4 << 10;
-
-    // The line, its contiguous copy, the socket's buffer of up to twice its size, and the web server's buffer.
-    private const int CopiesPerFrame = 5;
 
     private long _heldBytes;
     private long _chargedBytes;
@@ -65,7 +63,7 @@ internal sealed class WebSocketSender(WebSocket socket, RequestAccount account, 
 
     private async ValueTask SendPartAsync(ReadOnlySequence<byte> text, bool endsLine)
     {
-        if (endsLine && TryHold(text.Length, CopiesPerFrame) && !text.IsSingleSegment)
+        if (endsLine && TryHold(text.Length, MemoryFactors.PerFrameByte) && !text.IsSingleSegment)
         {
             text = new ReadOnlySequence<byte>(text.ToArray());
         }

@@ -101,7 +101,7 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
         {
             var kv = kvs[i];
             bytesLeft -= RecordWire.GetSize(kv);
-            account.Charge(IReadBudget.RecordBytes, 0);
+            account.Charge(MemoryFactors.RecordBytes, 0);
             selected.Add(kv);
         }
 

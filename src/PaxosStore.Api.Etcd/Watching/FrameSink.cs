@@ -20,10 +20,8 @@ internal sealed class FrameSink(
 
     private int _bufferedBytes;
 
-    /// <summary>
-    /// Returns the memory that sending an event takes. The conversion to JSON takes four times the event's size.
-    /// </summary>
-    internal long GetSendingBytes(long eventBytes) => isJson ? (4 * eventBytes) + IReadBudget.RecordBytes : eventBytes;
+    /// <summary>Returns the memory that sending an event takes.</summary>
+    internal long GetSendingBytes(long eventBytes) => isJson ? (MemoryFactors.PerJsonEventByte * eventBytes) + MemoryFactors.RecordBytes : eventBytes;
 
     internal async ValueTask WriteAsync(WatchFrame frame, CancellationToken cancellation)
     {

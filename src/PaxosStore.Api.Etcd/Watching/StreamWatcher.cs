@@ -9,9 +9,6 @@ namespace PaxosStore.Api.Etcd.Watching;
 /// <summary>One watcher of a stream: the store's cursor, and the options that the client has set.</summary>
 internal sealed class StreamWatcher : IDisposable
 {
-    /// <summary>The memory of a watcher here and in the store's index, without its keys.</summary>
-    internal const int OverheadBytes = 768;
-
     private const int MaxBatchBytes = 512 * 1024;
 
     private readonly IKvWatcher _cursor;
@@ -65,8 +62,7 @@ internal sealed class StreamWatcher : IDisposable
     /// <summary>Gets or sets whether events were sent since the last periodic progress notification.</summary>
     internal bool HasSentEvents { get; set; }
 
-    /// <summary>Counts the keys of the request, of the cursor and of the index.</summary>
-    internal static long GetKeyBytes(KeyRange range) => 3L * (range.Start.Length + (range.End?.Length ?? 0));
+    internal static long GetKeyBytes(KeyRange range) => (long)MemoryFactors.PerWatchedByte * (range.Start.Length + (range.End?.Length ?? 0));
 
     /// <summary>Puts the watcher into the ready queue unless it is there already. Any thread may call this.</summary>
     internal void MarkReady()

@@ -6,6 +6,7 @@ using Grpc.Core;
 using PaxosStore.Api.Etcd.Calls;
 using PaxosStore.Api.Etcd.Translation;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Watch;
 using CreateFilter = Etcdserverpb.WatchCreateRequest.Types.FilterType;
@@ -36,10 +37,6 @@ internal sealed class WatchStream(
     // One large delete wakes many watchers, whose reads together can fill the memory. So a large read first waits for
     // free memory. After this many attempts it evicts other clients instead, so that they cannot block it forever.
     private const int YieldingAttempts = 40;
-
-    // The memory of one watcher in the collections below. The collections never shrink, so the stream stays charged for
-    // its highest number of watchers.
-    private const int SlotBytes = 128;
 
     private readonly Dictionary<long, StreamWatcher> _watchers = new(IdEquality.Instance);
 
@@ -228,7 +225,7 @@ internal sealed class WatchStream(
     private string? Charge(WatchCreateRequest request)
     {
         var newSlots = _watchers.Count + _compactedIds.Count < _chargedSlots ? 0 : 1;
-        var bytes = StreamWatcher.OverheadBytes + StreamWatcher.GetKeyBytes(GetRange(request)) + (newSlots * SlotBytes);
+        var bytes = MemoryFactors.WatcherBytes + StreamWatcher.GetKeyBytes(GetRange(request)) + (newSlots * MemoryFactors.WatcherSlotBytes);
         if (!caller.Account.Memory.TryCharge(bytes))
         {
             return EtcdErrors.WatchRefused(EtcdErrors.FromStore(KvErrorCode.Overloaded));
@@ -244,7 +241,7 @@ internal sealed class WatchStream(
         _watchers.Remove(watcher.Id);
         metrics.AddWatchers(-1);
         watcher.Dispose();
-        caller.Account.Memory.Release(watcher.KeyBytes + (reservesId ? 0 : StreamWatcher.OverheadBytes));
+        caller.Account.Memory.Release(watcher.KeyBytes + (reservesId ? 0 : MemoryFactors.WatcherBytes));
         if (reservesId)
         {
             _compactedIds.Add(watcher.Id);
@@ -277,7 +274,7 @@ internal sealed class WatchStream(
         }
         else if (_compactedIds.Remove(id))
         {
-            caller.Account.Memory.Release(StreamWatcher.OverheadBytes);
+            caller.Account.Memory.Release(MemoryFactors.WatcherBytes);
         }
         else
         {

@@ -251,7 +251,7 @@ internal sealed class Reports(
     {
         foreach (var item in items)
         {
-            budget.Charge(256 + (12L * getPath(item).Length), 0);
+            budget.Charge(MemoryFactors.RecordBytes + ((long)MemoryFactors.PerReportedCharacter * getPath(item).Length), 0);
             yield return item;
         }
     }

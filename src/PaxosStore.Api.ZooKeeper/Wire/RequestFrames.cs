@@ -1,5 +1,6 @@
 using System.Buffers;
 using PaxosStore.Formats.ZooKeeper;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Api.ZooKeeper;
@@ -56,10 +57,9 @@ internal sealed class RequestFrames(int maxRequestBytes, Action<long> onDecode)
             return null;
         }
 
-        // Charge the memory of the decoded request in advance. Lists cost more, because each item of a few bytes
-        // becomes an object.
+        // Charge the memory of the decoded request in advance.
         var isList = setsWatches || (OpCode)type is OpCode.Multi or OpCode.MultiRead;
-        onDecode((isList ? 12L : 3L) * length);
+        onDecode((long)length * (isList ? MemoryFactors.PerJuteListByte : MemoryFactors.PerJuteByte));
         var body = bytes.Slice(header.Position, length - HeaderBytes);
         bytes = bytes.Slice(body.End);
         return new Call(xid, Request.Decode((OpCode)type, new JuteReader(body.ToArray())), length);

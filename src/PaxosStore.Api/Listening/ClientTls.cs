@@ -12,8 +12,8 @@ namespace PaxosStore.Api.Common;
 /// <summary>Adds TLS to a Kestrel port, for HTTP or any other protocol.</summary>
 public abstract class ClientTls
 {
-    // The time for the peer's first record, and again for the rest. It can be long, because the HandshakeQueue ends a
-    // stalled handshake sooner if others wait.
+    // The time for the peer's first record, and again for the rest. It can be long, because a stalled handshake
+    // loses its place sooner if others wait.
     private static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(30);
 
     // Key in a connection's items that marks a completed handshake.
@@ -72,7 +72,7 @@ public abstract class ClientTls
                     connection.Features.Set(new CertificateSignIn());
                 }
 
-                connection.Features.Get<HandshakeTransport>()?.Succeed();
+                connection.Features.Get<HandshakeTransport>()?.End();
                 var protocol = connection.Features.Get<ITlsApplicationProtocolFeature>()?.ApplicationProtocol
                     ?? default;
                 var isHttp2 = protocol.Span.SequenceEqual(SslApplicationProtocol.Http2.Protocol.Span);

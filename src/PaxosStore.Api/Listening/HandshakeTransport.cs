@@ -5,8 +5,8 @@ using System.IO.Pipelines;
 namespace PaxosStore.Api.Common;
 
 /// <summary>
-/// The transport below TLS. It receives the peer's first record before it asks the <see cref="HandshakeQueue"/> for a
-/// place, so that a peer who sends nothing, or half of its ClientHello, is in nobody's way.
+/// The transport below TLS. It receives the peer's first record before it asks for one of the <see cref="Places"/>,
+/// so that a peer who sends nothing, or half of its ClientHello, is in nobody's way.
 /// </summary>
 internal sealed class HandshakeTransport(IDuplexPipe inner, ConnectionAccount account) : PipeReader, IDuplexPipe
 {
@@ -18,7 +18,7 @@ internal sealed class HandshakeTransport(IDuplexPipe inner, ConnectionAccount ac
     // The input that was received ahead, and that TLS has not read yet.
     private ReadOnlySequence<byte> _received;
     private long _chargedBytes;
-    private HandshakeQueue.Entry? _entry;
+    private Places.Ticket? _ticket;
     private volatile bool _waitsForPeer;
 
     public PipeReader Input => this;
@@ -38,8 +38,8 @@ internal sealed class HandshakeTransport(IDuplexPipe inner, ConnectionAccount ac
                 return false;
             }
 
-            _entry = new HandshakeQueue.Entry(account.RemoteAddress, () => _waitsForPeer, Evict);
-            await account.Member.Handshakes.EnterAsync(_entry).WaitAsync(closed);
+            _ticket = new Places.Ticket(new Flow(account.RemoteAddress, "handshake"), () => _waitsForPeer, _ => Evict());
+            await account.Member.Handshakes.EnterAsync(_ticket).WaitAsync(closed);
             await TakeTurnAsync();
             return account.ChargeTls();
         }
@@ -50,22 +50,15 @@ internal sealed class HandshakeTransport(IDuplexPipe inner, ConnectionAccount ac
         }
     }
 
-    /// <summary>Ends a successful handshake.</summary>
-    public void Succeed()
-    {
-        End();
-        account.Member.Replies.OnHandshakeDone(account.Member.Handshakes.RunningCount);
-    }
-
     /// <summary>Gives up the place, after the handshake has succeeded or failed. A second call does nothing.</summary>
     public void End()
     {
-        if (_entry is { } entry)
+        if (_ticket is { } ticket)
         {
-            _entry = null;
+            _ticket = null;
             account.IsConnecting = false;
             account.Release(_chargedBytes);
-            account.Member.Handshakes.Leave(entry);
+            account.Member.Handshakes.Leave(ticket);
         }
     }
 
@@ -77,7 +70,7 @@ internal sealed class HandshakeTransport(IDuplexPipe inner, ConnectionAccount ac
         }
 
         var reading = inner.Input.ReadAsync(cancellationToken);
-        return _entry is null || reading.IsCompleted ? reading : WaitForPeerAsync(reading);
+        return _ticket is null || reading.IsCompleted ? reading : WaitForPeerAsync(reading);
     }
 
     public override bool TryRead(out ReadResult result)

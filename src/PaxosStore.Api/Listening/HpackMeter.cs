@@ -1,3 +1,5 @@
+using PaxosStore.Kv.Memory;
+
 namespace PaxosStore.Api.Common;
 
 /// <summary>
@@ -7,9 +9,6 @@ namespace PaxosStore.Api.Common;
 /// </summary>
 internal sealed class HpackMeter
 {
-    // The fixed memory of a decoded header field: two string objects and a dictionary entry.
-    private const int FieldBytes = 96;
-
     private const int StaticEntries = 61;
     private const int MaxStaticNameLength = 27;
     private const int MaxStaticValueLength = 13;
@@ -101,14 +100,14 @@ internal sealed class HpackMeter
         {
             case Number.FieldIndex:
                 var (name, value) = LookUp();
-                return FieldBytes + (sizeof(char) * (name + value));
+                return MemoryFactors.HeaderFieldBytes + (sizeof(char) * (name + value));
             case Number.NameIndex when _number == 0:
                 _kind = Number.NameLength;
                 return 0;
             case Number.NameIndex or Number.NameLength:
                 _nameLength = kind == Number.NameIndex ? LookUp().Name : BeginText();
                 _kind = Number.ValueLength;
-                return FieldBytes + (sizeof(char) * _nameLength);
+                return MemoryFactors.HeaderFieldBytes + (sizeof(char) * _nameLength);
             case Number.ValueLength:
                 var length = BeginText();
                 if (_isStored)

@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Net;
 using System.Threading.Channels;
 using Microsoft.AspNetCore.Connections;
+using PaxosStore.Kv.Memory;
 
 namespace PaxosStore.Api.Common;
 
@@ -95,7 +96,7 @@ internal sealed class ProtocolRouter : IAsyncDisposable
             DualStack.Unmap(connection.RemoteEndPoint),
             connection.Abort
         );
-        var listener = account.ChargeOrClose(ConnectionAccount.ConnectionBytes)
+        var listener = account.ChargeOrClose(MemoryFactors.ConnectionBytes)
             ? await DetectProtocolAsync(connection)
             : null;
         if (listener is not null && await listener.EnqueueAsync(connection, _closed.Token))

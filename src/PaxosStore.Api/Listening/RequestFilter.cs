@@ -2,6 +2,7 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
+using PaxosStore.Kv.Memory;
 
 namespace PaxosStore.Api.Common;
 
@@ -52,7 +53,7 @@ internal sealed class RequestFilter : IStartupFilter
         using var request = connection.OpenRequest();
         request.Memory.Subject = http.Request.Path.Value ?? "";
         var target = http.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget;
-        if (!request.Memory.TryCharge(ConnectionAccount.RequestBytes + (2 * target.Length)))
+        if (!request.Memory.TryCharge(MemoryFactors.RequestBytes + (sizeof(char) * target.Length)))
         {
             http.Abort();
             return;

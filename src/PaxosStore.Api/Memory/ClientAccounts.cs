@@ -19,9 +19,11 @@ internal sealed class ClientAccounts(IKvStore store, TimeProvider time, RefusalL
 
     public FairQueue SlowTurns { get; } = new(Environment.ProcessorCount);
 
-    public ReplyQueue Replies { get; } = new(store.Memory, time);
+    /// <summary>Gets the places of large reads, until their replies have left.</summary>
+    public Places Reads { get; init; } = new(store.Memory, Places.WaitForTickAsync);
 
-    public HandshakeQueue Handshakes { get; } = new(store.Memory, HandshakeQueue.WaitForTickAsync);
+    /// <summary>Gets the places of TLS handshakes, whose memory lies outside of the heap and the account.</summary>
+    public Places Handshakes { get; } = new(store.Memory, Places.WaitForTickAsync);
 
     public DiskThreads DiskThreads { get; } = new();
 

@@ -16,18 +16,6 @@ internal sealed class ConnectionAccount : MemoryHolder, IConnectionMemory, ITime
     /// <summary>The limit of a request's headers. Some clients send all their endpoints, or long tokens.</summary>
     public const int MaxHeaderBytes = 256 << 10;
 
-    /// <summary>The memory that the web server allocates for a request or a stream.</summary>
-    public const int RequestBytes = 14 << 10;
-
-    /// <summary>The memory that the web server allocates for an idle connection.</summary>
-    public const int ConnectionBytes = 11 << 10;
-
-    // The memory that HTTP/2 adds to an idle connection: its tables, its frame writer and a pooled stream.
-    private const int Http2Bytes = 24 << 10;
-
-    // The memory that TLS adds to an idle connection.
-    private const int TlsBytes = 24 << 10;
-
     // Input up to this size is not charged while no request is reading. Only a request releases such a charge, so pings
     // and flow-control frames would otherwise add up until an idle connection is closed for its memory.
     private const int MaxControlBytes = 256;
@@ -98,35 +86,32 @@ internal sealed class ConnectionAccount : MemoryHolder, IConnectionMemory, ITime
 
     public RefusalLog Refusals => Member.Log;
 
-    /// <summary>Gets whether the client neither sends nor reads, although the member waits for that.</summary>
-    public bool IsClientStalled => _waitsForClient > 0 && Member.Time.GetElapsedTime(_waitingSince) > StallTime;
-
     protected override string Address => RemoteAddress;
 
-    protected override bool IsStalled => IsClientStalled;
+    protected override bool IsStalled => _waitsForClient > 0 && Member.Time.GetElapsedTime(_waitingSince) > StallTime;
 
     protected override TimeSpan IdleTime => Member.Time.GetElapsedTime(_usedAt);
 
     /// <summary>Charges the fixed cost. Returns false if the member has no memory for the connection.</summary>
-    public bool TryAdmit(bool isHttp2) => TryCharge(ConnectionBytes + (isHttp2 ? Http2Bytes : 0));
+    public bool TryAdmit(bool isHttp2) => TryCharge(MemoryFactors.ConnectionBytes + (isHttp2 ? MemoryFactors.Http2Bytes : 0));
 
     /// <summary>Charges a TLS session before its handshake. Returns false if the connection has been closed.</summary>
     public bool ChargeTls()
     {
         // The wait for the handshake was no idle time.
         _usedAt = Member.Time.GetTimestamp();
-        return ChargeOrClose(TlsBytes);
+        return ChargeOrClose(MemoryFactors.TlsBytes);
     }
 
     /// <summary>Charges HTTP/2 after a handshake. Returns false if the connection has been closed.</summary>
-    public bool ChargeHttp2() => ChargeOrClose(Http2Bytes);
+    public bool ChargeHttp2() => ChargeOrClose(MemoryFactors.Http2Bytes);
 
     /// <inheritdoc/>
     public bool ChargeHeaders(long length)
     {
         var growth = Math.Max(0, length - _maxHeaderLength);
         _maxHeaderLength += growth;
-        return growth == 0 || ChargeOrClose(4 * growth);
+        return growth == 0 || ChargeOrClose(MemoryFactors.PerHeaderByte * growth);
     }
 
     /// <summary>

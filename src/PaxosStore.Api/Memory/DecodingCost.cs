@@ -1,4 +1,5 @@
 using System.Buffers;
+using PaxosStore.Kv.Memory;
 
 namespace PaxosStore.Api.Common;
 
@@ -8,8 +9,6 @@ namespace PaxosStore.Api.Common;
 /// </summary>
 internal static class DecodingCost
 {
-    public const int FieldBytes = 160;
-
     public static long OfJson(in ReadOnlySequence<byte> json)
     {
         var fields = 0L;
@@ -18,6 +17,6 @@ internal static class DecodingCost
             fields += segment.Span.Count((byte)',') + segment.Span.Count((byte)'{') + segment.Span.Count((byte)'[');
         }
 
-        return (3 * json.Length) + (fields * FieldBytes);
+        return (MemoryFactors.PerJsonByte * json.Length) + (fields * MemoryFactors.FieldBytes);
     }
 }

@@ -40,7 +40,7 @@ internal sealed class RequestAccount : IReadBudget, IDisposable
     public bool IsHandler { get; private set; }
 
     /// <summary>
-    /// Gets or sets what keeps a session alive until a wait for memory has ended. Only a protocol whose heartbeats
+    /// Gets or sets what keeps a session alive until a wait for a place has ended. Only a protocol whose heartbeats
     /// queue behind its requests needs it.
     /// </summary>
     public Func<Task, Task>? KeepAliveUntil { get; set; }
@@ -93,33 +93,49 @@ internal sealed class RequestAccount : IReadBudget, IDisposable
         return new ReadScope(this);
     }
 
-    /// <summary>Completes when it is the request's turn, and the member has memory for another reply.</summary>
+    /// <summary>Completes when it is the request's turn, and the member has a place for its reply.</summary>
     /// <exception cref="OperationCanceledException">The client has left.</exception>
     public async ValueTask WaitToReadAsync(CancellationToken disconnected)
     {
         // The turn comes first. Otherwise a whole crowd would find free memory before any of its reads had run.
         await Clock.TakeTurnAsync(disconnected);
 
-        // A request that holds memory goes on, because two such requests could wait for each other.
-        var replies = Connection.Member.Replies;
-        if (_memory.HasBegunReply || replies.Enqueue(Clock.Flow, Connection) is not { } waiting)
+        // A request that holds places goes on, because two such requests could wait for each other.
+        var places = Connection.Member.Reads;
+        if (_memory.IsLarge || !places.AreScarce)
         {
+            return;
+        }
+
+        var ticket = CreateTicket();
+        var entering = places.EnterAsync(ticket);
+        if (entering.IsCompleted)
+        {
+            places.Leave(ticket);
             return;
         }
 
         Connection.OnWaiting(true);
         try
         {
-            var admitted = waiting.Admitted!.Task.WaitAsync(disconnected);
+            var admitted = entering.WaitAsync(disconnected);
             await (KeepAliveUntil?.Invoke(admitted) ?? admitted);
             await Clock.TakeTurnAsync(disconnected);
         }
         finally
         {
+            // The read runs now, and takes its own places as it grows.
             Connection.OnWaiting(false);
-            replies.Remove(waiting);
+            places.Leave(ticket);
         }
     }
+
+    /// <summary>
+    /// Returns a ticket for the places of a read. A stream that only keeps its last read, such as an open page of the
+    /// dashboard, waits for its client too. An overdue reply goes on without places, until the account needs its memory.
+    /// </summary>
+    public Places.Ticket CreateTicket() =>
+        new(Clock.Flow, () => _memory.WaitsForClient || !_isReading, Connection.Member.Reads.Leave);
 
     /// <summary>Returns the view with this budget, unless the request is a stream that meters its own reads.</summary>
     public KvView Meter(KvView view) => _isReading ? view.WithBudget(this) : view;

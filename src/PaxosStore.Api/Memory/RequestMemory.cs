@@ -21,6 +21,9 @@ internal struct RequestMemory(RequestAccount account)
     // not contend for the member's shared account.
     private const long UnchargedBytes = 4 << 10;
 
+    // A smaller read takes no place. It holds less than its connection does.
+    private const long LargeBytes = 32 << 10;
+
     // The allocation that tests allow for any message or read of a stream, besides its bytes. The fixed charge of the
     // stream already covers that memory.
     private const long MessageBytes = 256;
@@ -32,8 +35,7 @@ internal struct RequestMemory(RequestAccount account)
     private Part _reply;
     private long _keptBytes;
     private long _reservedBytes;
-    private ReplyQueue.Reply? _reported;
-    private bool _waitsForClient;
+    private Places.Ticket? _ticket;
 
     /// <summary>Gets or sets what names the request for <see cref="Metering"/>.</summary>
     public object Subject { get; set; } = typeof(RequestAccount);
@@ -41,8 +43,11 @@ internal struct RequestMemory(RequestAccount account)
     /// <summary>Gets whether a charged reply waits for the client.</summary>
     public bool IsSending { get; private set; }
 
-    /// <summary>Gets whether a read or a reply holds memory, for which other requests may be waiting.</summary>
-    public readonly bool HasBegunReply => _reported is not null;
+    /// <summary>Gets whether it is the client's turn to take a part of the reply.</summary>
+    public bool WaitsForClient { get; private set; }
+
+    /// <summary>Gets whether the read and its reply have taken places, for which others may be waiting.</summary>
+    public readonly bool IsLarge => _ticket is not null;
 
     private readonly ConnectionAccount Connection => account.Connection;
 
@@ -223,25 +228,25 @@ internal struct RequestMemory(RequestAccount account)
 
     private void SetWaitsForClient(bool waits)
     {
-        if (_waitsForClient != waits)
+        if (WaitsForClient != waits)
         {
-            _waitsForClient = waits;
+            WaitsForClient = waits;
             Connection.OnWaitingForClient(waits);
         }
     }
 
-    /// <summary>Tells the <see cref="ReplyQueue"/> how much the read and the reply hold.</summary>
+    /// <summary>Takes or gives up the <see cref="Places"/> for what the read and the reply hold.</summary>
     private void Report()
     {
         var bytes = _keptBytes + _read.ChargedBytes + _reply.ChargedBytes;
-        if (bytes > 0 && !account.Clock.HasEnded)
+        if (bytes > LargeBytes && !account.Clock.HasEnded)
         {
-            Connection.Member.Replies.Update(_reported ??= new(account.Clock.Flow, Connection), bytes);
+            Connection.Member.Reads.Hold(_ticket ??= account.CreateTicket(), bytes);
         }
-        else if (_reported is { } ended)
+        else if (_ticket is { } ended)
         {
-            _reported = null;
-            Connection.Member.Replies.Remove(ended);
+            _ticket = null;
+            Connection.Member.Reads.Leave(ended);
         }
     }
 

@@ -3,6 +3,7 @@ using System.Runtime.InteropServices;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
+using PaxosStore.Kv.Memory;
 
 namespace PaxosStore.Api.Common;
 
@@ -28,9 +29,6 @@ internal sealed class StreamLedger(ConnectionAccount connection)
 
     // The flow-control window of a stream.
     private const int MaxUnreadBytes = 1 << 20;
-
-    // An entry in Kestrel's table of streams and in ours. Neither table shrinks.
-    private const int EntryBytes = 64;
 
     // Kestrel pools or drains a stream for five seconds.
     private const int MaxPooledStreams = 100;
@@ -233,10 +231,10 @@ internal sealed class StreamLedger(ConnectionAccount connection)
 
         // The fixed charge of the connection covers one stream.
         var unpaid = Math.Max(0L, streams - _serving - 1);
-        return (unpaid * ConnectionAccount.RequestBytes)
+        return (unpaid * MemoryFactors.RequestBytes)
             + _openBytes
             + _closedHeaderBytes
-            + (_open.Capacity * EntryBytes);
+            + (_open.Capacity * MemoryFactors.StreamEntryBytes);
     }
 
     /// <summary>The time in which a request serves its stream.</summary>

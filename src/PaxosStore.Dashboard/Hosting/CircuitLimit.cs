@@ -7,9 +7,6 @@ internal sealed class CircuitLimit
 {
     public const int MaxCircuits = 64;
 
-    /// <summary>The memory of a circuit and its components, without their models.</summary>
-    public const int CircuitBytes = 512 << 10;
-
     private readonly Lock _lock = new();
     private readonly List<string> _callers = [];
 

@@ -7,6 +7,7 @@ using PaxosStore.Api.Consul.Model;
 using PaxosStore.Dashboard.Access;
 using PaxosStore.Dashboard.Common;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Dashboard.Hosting;
@@ -108,7 +109,7 @@ internal sealed class RequestHandler(
         }
 
         var caller = GetCaller(http, state);
-        if (!visitor.Account.Memory.TryCharge(CircuitLimit.CircuitBytes) || !circuits.TryAcquire(caller))
+        if (!visitor.Account.Memory.TryCharge(MemoryFactors.PageBytes) || !circuits.TryAcquire(caller))
         {
             await PlainText.WriteAsync(http, StatusCodes.Status503ServiceUnavailable, "Too many pages are open.");
             return;

@@ -1,6 +1,7 @@
 using PaxosStore.Dashboard.Access;
 using PaxosStore.Dashboard.Common;
 using PaxosStore.Kv.History;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Dashboard.Trees;
@@ -94,16 +95,12 @@ public sealed record UsageReport(IReadOnlyList<Usage> Largest, Usage Total, bool
 /// <summary>The entry that a link refers to, or null if it does not exist.</summary>
 public sealed record Selection(Entry? Entry) : IRendered, ILoadable<Selection>
 {
-    // A byte can become a coloured token or a line of a comparison. The views limit their number.
-    private const long ElementBytes = 256;
+    // The views limit the number of their tokens and lines.
     private const long MaxViewBytes = 3 << 19;
-
-    // The editor's text of a value in hex.
-    private const long EditorBytesPerByte = 6;
 
     long IRendered.RenderedBytes =>
         Entry?.Versions.Max(version => version.Stored.Length) is { } length
-            ? Math.Min(ElementBytes * length, MaxViewBytes) + (EditorBytesPerByte * length)
+            ? Math.Min((long)MemoryFactors.PerShownByte * length, MaxViewBytes) + (MemoryFactors.PerEditedByte * length)
             : 0;
 
     /// <inheritdoc/>

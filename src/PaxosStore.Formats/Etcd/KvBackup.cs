@@ -3,6 +3,7 @@ using System.Text;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
@@ -50,7 +51,6 @@ public sealed class KvBackup : IStoreBackup
     /// <inheritdoc cref="UserAddedAt"/>
     internal const int UserSecretHash = 15;
 
-    private const long BufferBytes = 2 << 20;
     private const int CorruptAlarm = 2;
 
     private readonly KvPin _pin;
@@ -121,10 +121,10 @@ public sealed class KvBackup : IStoreBackup
     /// and roles. A large value begins at most one page.
     /// </summary>
     private static long MeasureMemory(KvView view) =>
-        BufferBytes
-        + (view.Used.MemoryBytes / 16)
-        + Math.Min(view.Used.LargeBytes / 48, view.Used.MemoryBytes / 3)
-        + (view.Leases.Count * 128L)
+        MemoryFactors.BackupBytes
+        + (view.Used.MemoryBytes / MemoryFactors.StateBytesPerBackupByte)
+        + Math.Min(view.Used.LargeBytes / MemoryFactors.LargeBytesPerBackupByte, view.Used.MemoryBytes / MemoryFactors.StateBytesPerFirstKeyByte)
+        + ((long)view.Leases.Count * MemoryFactors.BackupLeaseBytes)
         + view.Auth.Bytes;
 
     private void ThrowIfCancelled()

@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 
@@ -15,8 +16,6 @@ public sealed record Recorded<T>(T Record, long CreateRevision, long ModRevision
 /// <param name="view">The state.</param>
 public sealed class CatalogView(KvView view)
 {
-    private const int KeptTextBytes = 96;
-
     /// <summary>All nodes.</summary>
     public IEnumerable<Recorded<CatalogNode>> Nodes => All(CatalogKeys.Of(CatalogKeys.Nodes), CatalogNode.Read);
 
@@ -240,7 +239,7 @@ public sealed class CatalogView(KvView view)
             .Select(version => Of(version, CatalogService.Read, keeps: static _ => false, out _));
 
     /// <summary>Charges a string that a reader keeps of a scanned record, with its entry in a set.</summary>
-    public void Keep(ReadOnlySpan<char> text) => view.Reader.Budget?.Charge(KeptTextBytes + (4L * text.Length), 0);
+    public void Keep(ReadOnlySpan<char> text) => view.Reader.Budget?.Charge(MemoryFactors.KeptStringBytes + (MemoryFactors.PerDecodedByte * text.Length), 0);
 
     /// <summary>The services of a node.</summary>
     public IEnumerable<Recorded<CatalogService>> ServicesOf(string node) =>
@@ -307,7 +306,7 @@ public sealed class CatalogView(KvView view)
     public IEnumerable<ConsulEntry> SelectKeys(ReadOnlyMemory<byte> prefix, Predicate<ReadOnlyMemory<byte>> selects)
     {
         var start = InternalKey(prefix);
-        view.Reader.Budget?.Charge(view.Reader.CountUnder(start) * KeySelection.BytesPerKey, 0);
+        view.Reader.Budget?.Charge(view.Reader.CountUnder(start) * MemoryFactors.SelectedKeyBytes, 0);
         var versions = view.Under(start);
         versions.RemoveAll(version => !selects(version.Name));
         return versions.Select(ToEntry);

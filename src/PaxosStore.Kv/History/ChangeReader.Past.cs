@@ -124,7 +124,7 @@ public sealed partial class ChangeReader
         {
             if (past.HasLostKey && endedStarts.Set.Add(past.Key.ToArray()))
             {
-                view.Reader.Budget?.Charge(IReadBudget.RecordBytes, 0);
+                view.Reader.Budget?.Charge(MemoryFactors.RecordBytes, 0);
             }
 
             if (
@@ -147,7 +147,7 @@ public sealed partial class ChangeReader
                 ended.Add(outline.Key);
             }
 
-            view.Reader.Budget?.Charge(IReadBudget.RecordBytes + past.Key.Length + past.ReplacedBytes, 0);
+            view.Reader.Budget?.Charge(MemoryFactors.RecordBytes + past.Key.Length + past.ReplacedBytes, 0);
             var replaced = outline.Previous = isLost ? null : Files.ReadReplaced(block, past, outline.Key);
             var version = past.IsDelete ? outline : older.GetValueOrDefault(outline.Key) ?? FindKept(outline.Key);
             older[outline.Key] = replaced;
@@ -248,7 +248,7 @@ public sealed partial class ChangeReader
             }
 
             var outline = past.ToOutline();
-            view.Reader.Budget?.Charge((2 * IReadBudget.RecordBytes) + (4 * past.Key.Length), 0);
+            view.Reader.Budget?.Charge(MemoryFactors.ChangeBytes + (MemoryFactors.PerDecodedByte * past.Key.Length), 0);
             if (EntryNames.Of(outline) is not { } name || !filter.Matches(name.Span) || !seen.Add(outline.Key))
             {
                 continue;

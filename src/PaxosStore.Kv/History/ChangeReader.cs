@@ -334,7 +334,7 @@ public sealed partial class ChangeReader(KvView view, Caller? caller, ImmutableA
 
     private RevisionChange ToChange(in ChangeSum sum, Author? author)
     {
-        view.Reader.Budget?.Charge((2 * IReadBudget.RecordBytes) + sum.Prefix.Length, 0);
+        view.Reader.Budget?.Charge(MemoryFactors.ChangeBytes + sum.Prefix.Length, 0);
         var stamp = StampOf(sum.First!.ModifiedAtUnixMs, author);
         return new RevisionChange(sum.First.ModRevision, stamp, sum.Space, sum.Prefix)
         {
@@ -401,7 +401,7 @@ public sealed partial class ChangeReader(KvView view, Caller? caller, ImmutableA
 
     private StampedEvent ToEvent(KeyVersion version, ReadOnlyMemory<byte> name)
     {
-        view.Reader.Budget?.Charge((2 * IReadBudget.RecordBytes) + name.Length, version.Value.Length);
+        view.Reader.Budget?.Charge(MemoryFactors.ChangeBytes + name.Length, version.Value.Length);
         var znode = version is { Space: KeySpace.Znodes, IsTombstone: false }
             ? Znode.Decode(version.Value.Read())
             : null;
@@ -426,7 +426,7 @@ public sealed partial class ChangeReader(KvView view, Caller? caller, ImmutableA
             return null;
         }
 
-        view.Reader.Budget?.Charge((2 * IReadBudget.RecordBytes) + name.Length, version.Value.Length);
+        view.Reader.Budget?.Charge(MemoryFactors.ChangeBytes + name.Length, version.Value.Length);
         if (version.Space == KeySpace.User)
         {
             var key = new EntryContent(Value: null) { Flags = version.Attributes?.Flags ?? 0 };

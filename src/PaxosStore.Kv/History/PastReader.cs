@@ -145,7 +145,7 @@ internal sealed class PastReader
     /// <summary>Charges the work of each buffer, and the memory of the largest ones.</summary>
     private ReadOnlyMemory<byte> Charge(ReadOnlyMemory<byte> buffer)
     {
-        var bytes = 4L * buffer.Length;
+        var bytes = (long)MemoryFactors.PerHistoryByte * buffer.Length;
         _view.Reader.Budget?.Charge(Math.Max(0, bytes - _bufferBytes), buffer.Length);
         _bufferBytes = Math.Max(_bufferBytes, bytes);
         return buffer;
@@ -154,9 +154,6 @@ internal sealed class PastReader
     /// <summary>Keeps the versions of the smallest keys that fit a size.</summary>
     private sealed class OldVersions(IReadBudget? budget, long maxBytes)
     {
-        // The memory that each version needs for its queue entry and for the tree nodes that the rewind copies.
-        private const int EntryBytes = 2 * IReadBudget.RecordBytes;
-
         private readonly PriorityQueue<KeyVersion, byte[]> _largestFirst = new(
             Comparer<byte[]>.Create((x, y) => y.AsSpan().SequenceCompareTo(x))
         );
@@ -178,14 +175,14 @@ internal sealed class PastReader
         {
             if (EntryNames.IsCounters(version.Key))
             {
-                budget?.Charge(version.Size.Bytes + EntryBytes, 0);
+                budget?.Charge(version.Size.Bytes + MemoryFactors.ChangeBytes, 0);
                 _counters.Add(version);
                 return;
             }
 
             _bytes += version.Size.Bytes;
             _largestFirst.Enqueue(version, version.Key);
-            var heldBytes = _bytes + ((long)_largestFirst.Count * EntryBytes);
+            var heldBytes = _bytes + ((long)_largestFirst.Count * MemoryFactors.ChangeBytes);
             budget?.Charge(Math.Max(0, heldBytes - _chargedBytes), 0);
             _chargedBytes = Math.Max(_chargedBytes, heldBytes);
             while (_largestFirst.Count > 1 && _bytes - _largestFirst.Peek().Size.Bytes >= maxBytes)

@@ -15,9 +15,6 @@ namespace PaxosStore.Kv.Keys;
 /// <param name="Count">Number of live keys in the range at that revision, before filters and limit.</param>
 public sealed record KeySelection(IReadOnlyList<KeyValue> Kvs, bool More, long Count) : KvOpResult
 {
-    /// <summary>The memory for each key, in a list that may have doubled its capacity.</summary>
-    public const int BytesPerKey = 16;
-
     internal override KvOpResult Load(ILoadedValues values) => ToResult(budget: null).Load(values);
 
     internal override void Write(ByteWriter writer) => ToResult(budget: null).Write(writer);
@@ -26,7 +23,7 @@ public sealed record KeySelection(IReadOnlyList<KeyValue> Kvs, bool More, long C
     /// <param name="budget">Pays for the records, or null.</param>
     internal RangeResult ToResult(IReadBudget? budget)
     {
-        budget?.Charge((long)Kvs.Count * IReadBudget.RecordBytes, 0);
+        budget?.Charge((long)Kvs.Count * MemoryFactors.RecordBytes, 0);
         var kvs = ImmutableArray.CreateBuilder<KeyValue>(Kvs.Count);
         for (var i = 0; i < Kvs.Count; i++)
         {

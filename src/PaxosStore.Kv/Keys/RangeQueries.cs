@@ -52,7 +52,7 @@ internal static class RangeQueries
 
         var sorted = op.Target != SortTarget.Key || op.Order == SortOrder.Descend;
         var visits = op.StopsAtLimit() ? Math.Min(count, op.Limit) : count;
-        reader.Budget?.Charge(visits * KeySelection.BytesPerKey, visits * IReadBudget.VisitBytes);
+        reader.Budget?.Charge(visits * MemoryFactors.SelectedKeyBytes, visits * IReadBudget.VisitBytes);
         var collector = new Collector(op, count, unlimited: sorted);
         KeyTree.Walk(reader.Root, range, at, ref collector);
         var versions = collector.Versions;

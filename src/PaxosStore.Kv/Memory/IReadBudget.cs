@@ -3,9 +3,6 @@ namespace PaxosStore.Kv.Memory;
 /// <summary>Meters a read of a view while it runs, and stops it by throwing.</summary>
 public interface IReadBudget
 {
-    /// <summary>The memory of one returned record and its form in a reply, without its key and value.</summary>
-    const int RecordBytes = 256;
-
     /// <summary>The work of visiting one record, in scanned bytes.</summary>
     const int VisitBytes = 32;
 

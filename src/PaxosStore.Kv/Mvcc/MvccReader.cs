@@ -29,7 +29,7 @@ internal readonly record struct MvccReader(KeyNode? Root, long Revision, long Co
 
     /// <summary>Charges records that the read returns, and their keys and values, which it shares.</summary>
     public void ChargeRecords(long count, long sharedBytes = 0) =>
-        Budget?.Charge(count * IReadBudget.RecordBytes, sharedBytes);
+        Budget?.Charge(count * MemoryFactors.RecordBytes, sharedBytes);
 
     /// <summary>Charges records that the read only visits.</summary>
     public void ChargeVisits(long count) => Budget?.Charge(0, count * IReadBudget.VisitBytes);
@@ -40,7 +40,7 @@ internal readonly record struct MvccReader(KeyNode? Root, long Revision, long Co
     /// <param name="isKept">False if the read drops the record at once, so that it costs only time.</param>
     public void ChargeDecoding(KeyVersion version, int strings, bool isKept = true)
     {
-        var bytes = IReadBudget.RecordBytes + (4L * version.Value.Length) + (32L * strings);
+        var bytes = MemoryFactors.RecordBytes + ((long)MemoryFactors.PerDecodedByte * version.Value.Length) + ((long)MemoryFactors.StringBytes * strings);
         Budget?.Charge(isKept ? bytes : 0, isKept ? 0 : bytes);
     }
 

@@ -238,7 +238,7 @@ internal sealed class KvWatcher : IKvWatcher
                 + kvEvent.Kv.Key.Length
                 + kvEvent.Kv.Stored.Length
                 + (kvEvent.Previous is { } previous ? previous.Key.Length + previous.Stored.Length : 0);
-            budget?.Charge(IReadBudget.RecordBytes, eventBytes);
+            budget?.Charge(MemoryFactors.RecordBytes, eventBytes);
             events.Add(kvEvent);
             bytes += eventBytes;
             if (_spec.FirstEventOnly)

@@ -40,14 +40,14 @@ public readonly record struct ZnodeEvent(long Revision, ZnodeChange Change, stri
         var acls = new Dictionary<string, PackedAcl>();
         foreach (var version in VersionsAfter(revision, view, Math.Min(through, view.Revision)))
         {
-            view.Reader.ChargeRecords(0, IReadBudget.VisitBytes + (2L * version.Key.Length));
+            view.Reader.ChargeRecords(0, IReadBudget.VisitBytes + (sizeof(char) * version.Key.Length));
             var path = ZnodeKeys.GetPath(version.Key);
             if (isWatched?.Invoke(path) == false)
             {
                 continue;
             }
 
-            view.Reader.Budget?.Charge(IReadBudget.RecordBytes + (2L * path.Length), 0);
+            view.Reader.Budget?.Charge(MemoryFactors.RecordBytes + (sizeof(char) * path.Length), 0);
             var change = ChangeOf(version);
             if (change is not (ZnodeChange.Deleted or ZnodeChange.Children))
             {

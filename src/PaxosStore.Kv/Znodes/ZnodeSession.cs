@@ -31,7 +31,7 @@ public readonly record struct ZnodeSession(long Id, long Epoch)
         var keys = view.Leases.GetValueOrDefault(id) is { Ending: LeaseEnding.Znodes } lease ? lease.Keys : [];
         foreach (var key in keys.Where(key => key[1] == ZnodeKeys.Nodes))
         {
-            view.Reader.Budget?.Charge(IReadBudget.RecordBytes + (2L * key.Length), 0);
+            view.Reader.Budget?.Charge(MemoryFactors.RecordBytes + (sizeof(char) * key.Length), 0);
             yield return ZnodeKeys.GetPath(key);
         }
     }

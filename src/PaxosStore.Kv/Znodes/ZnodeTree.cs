@@ -52,7 +52,7 @@ public readonly struct ZnodeTree
             return null;
         }
 
-        _reader.ChargeRecords(0, IReadBudget.RecordBytes + (2L * path.Length));
+        _reader.ChargeRecords(0, MemoryFactors.RecordBytes + (sizeof(char) * path.Length));
         var record = Live(ZnodeKeys.Node(path));
         if (record is null && !ZnodePaths.IsBuiltIn(path))
         {
@@ -74,7 +74,7 @@ public readonly struct ZnodeTree
     {
         var range = ZnodeKeys.Children(path);
         var children = Live(range);
-        _reader.Budget?.Charge(32L * children.Count, children.Sum(child => (long)child.Key.Length));
+        _reader.Budget?.Charge((long)MemoryFactors.ChildBytes * children.Count, children.Sum(child => (long)child.Key.Length));
         var names = children.ConvertAll(child => (ReadOnlyMemory<byte>)child.Key.AsMemory(range.Start.Length));
         foreach (var name in GetBuiltInChildren(path))
         {

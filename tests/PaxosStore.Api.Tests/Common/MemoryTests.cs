@@ -169,7 +169,7 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
     [InlineData("etcd")]
     [InlineData("Consul")]
     [InlineData("ZooKeeper")]
-    public async Task A_read_waits_for_the_memory_of_an_earlier_reply(string api)
+    public async Task A_read_waits_for_the_places_of_an_earlier_reply(string api)
     {
         await PutAsync(keys: 3, valueBytes: MiB / 2);
         using var znodes = await ZkClient.ConnectAsync(_others.Port);
@@ -190,7 +190,7 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
         earlier.Memory.ChargeReply(20 * MiB);
 
         var reading = read.Run();
-        await Poll.UntilAsync("the read waits", () => accounts.Replies.WaitingCount == 1);
+        await Poll.UntilAsync("the read waits", () => accounts.Reads.WaitingCount == 1);
         await _etcd.Kv.RangeAsync(new RangeRequest { Key = Bytes("other") });
         earlier.Memory.EndReply();
 

@@ -12,21 +12,27 @@ public sealed class WaitingTests : IDisposable
 {
     private const int MiB = 1 << 20;
 
+    // The buffer of a streamed reply, which takes two places.
+    private const int ListBytes = 320 << 10;
+
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
     private readonly InMemoryKvStore _store = new();
     private readonly FakeTimeProvider _time = new();
     private readonly ClientAccounts _accounts;
-    private readonly HandshakeQueue _handshakes;
+    private readonly Places _handshakes;
     private readonly List<RequestAccount> _requests = [];
     private readonly List<string> _evicted = [];
 
     public WaitingTests()
     {
-        // The clients get 120 MiB, and 120 places for handshakes.
+        // The clients get 120 MiB, and 120 places each for reads and for handshakes. Only a test ticks.
         _store.Memory.LimitBytes = 384 * MiB;
-        _accounts = new ClientAccounts(_store, _time, new RefusalLog(NullLogger<RefusalLog>.Instance, _time));
-        _handshakes = new HandshakeQueue(_store.Memory, nextTick: () => new TaskCompletionSource().Task);
+        _accounts = new ClientAccounts(_store, _time, new RefusalLog(NullLogger<RefusalLog>.Instance, _time))
+        {
+            Reads = new Places(_store.Memory, Never),
+        };
+        _handshakes = new Places(_store.Memory, Never);
     }
 
     public void Dispose()
@@ -37,111 +43,102 @@ public sealed class WaitingTests : IDisposable
     }
 
     [Fact]
-    public async Task The_replies_of_one_flow_hold_up_neither_another_caller_nor_another_operation()
+    public async Task A_caller_gets_half_of_the_places_and_holds_up_neither_another_caller_nor_another_operation()
     {
-        var first = Reply(host: 1, 60 * MiB);
+        var lists = Enumerable.Range(0, 29).Select(_ => Reply(host: 1, ListBytes)).ToList();
+        await WaitAsync(Request(host: 1));
+        Reply(host: 1, ListBytes);
 
-        var second = WaitAsync(Request(host: 1));
+        var next = WaitAsync(Request(host: 1));
         await WaitAsync(Request(host: 2));
         await WaitAsync(Request(host: 1, "get"));
 
-        Assert.False(second.IsCompleted);
-        first.Memory.EndReply();
-        await second;
+        Assert.Equal(1, _accounts.Reads.WaitingCount);
+        lists[0].Memory.EndReply();
+        await next;
     }
 
     [Fact]
-    public async Task A_crowd_from_many_addresses_waits_too()
+    public async Task A_crowd_from_many_addresses_waits_too_but_not_the_small_reads_beside_it()
     {
-        var replies = Enumerable.Range(1, 108).Select(host => Reply(host, MiB)).ToList();
+        var lists = Enumerable.Range(1, 60).Select(host => Reply(host, ListBytes)).ToList();
+        Request(host: 1, "get").Memory.ChargeReply(20 << 10);
 
         var late = WaitAsync(Request(host: 200));
+        await WaitAsync(Request(host: 1, "get"));
 
-        Assert.Equal(1, _accounts.Replies.WaitingCount);
-        replies.ForEach(reply => reply.Memory.EndReply());
+        Assert.Equal(1, _accounts.Reads.WaitingCount);
+        lists[0].Memory.EndReply();
         await late;
     }
 
     [Fact]
-    public async Task Slow_lists_in_a_full_account_hold_up_only_their_own_caller()
+    public async Task A_reply_that_is_larger_than_all_places_holds_up_only_its_own_caller()
     {
-        Request(host: 1, "watch").Memory.ChargeReply(55 * MiB);
-        Request(host: 3, "watch").Memory.ChargeReply(55 * MiB);
-        var slow = Reply(host: 1, 5 * MiB);
+        var huge = Reply(host: 1, 90 * MiB);
+
         var own = WaitAsync(Request(host: 1));
-        var other = WaitAsync(Request(host: 2));
-        Assert.Equal(2, _accounts.Replies.WaitingCount);
+        await WaitAsync(Request(host: 2));
 
-        _time.Advance(TimeSpan.FromSeconds(1));
-        await other;
-
-        Assert.False(own.IsCompleted);
-        slow.Memory.EndReply();
+        Assert.Equal(1, _accounts.Reads.WaitingCount);
+        huge.Memory.EndReply();
         await own;
     }
 
     [Fact]
-    public async Task An_unread_reply_is_evicted_but_not_one_that_waits_for_the_member()
+    public void The_end_of_a_large_reply_admits_one_read_of_its_size()
+    {
+        var replies = Enumerable.Range(0, 4).Select(_ => Reply(host: 1, 4 * MiB)).ToList();
+        var reads = Enumerable.Range(0, 50).Select(_ => Request(host: 1).CreateTicket()).ToList();
+        reads.ForEach(read => _ = _accounts.Reads.EnterAsync(read));
+
+        replies[0].Memory.EndReply();
+
+        Assert.Equal(49, _accounts.Reads.WaitingCount);
+    }
+
+    [Fact]
+    public async Task An_unread_reply_loses_its_places_and_then_its_memory_but_not_one_that_waits_for_the_member()
     {
         var unread = Reply(host: 1, 40 * MiB);
         var delayed = Reply(host: 2, 70 * MiB);
+        await delayed.AdmitAsync("list", default);
+        await unread.AdmitAsync("list", default);
         unread.Memory.BeginSending();
         delayed.Memory.BeginSending();
         delayed.Memory.PauseSending();
         var next = Request(host: 1);
         var waiting = WaitAsync(next);
-        Assert.False(waiting.IsCompleted);
+        var behindDelayed = WaitAsync(Request(host: 2));
+        Pass(Places.Timeout - Places.Tick);
+        Assert.Equal(2, _accounts.Reads.WaitingCount);
 
-        _time.Advance(TimeSpan.FromSeconds(3));
+        Pass(Places.Tick);
         await waiting;
+        Assert.Equal(1, _accounts.Reads.WaitingCount);
+        Assert.True(unread.Connection.IsOpen);
         next.Memory.ChargeReply(20 * MiB);
 
         Assert.False(unread.Connection.IsOpen);
         Assert.True(delayed.Connection.IsOpen);
+        delayed.Memory.EndReply();
+        await behindDelayed;
     }
 
     [Fact]
-    public void The_many_streams_of_one_connection_take_turns_with_another_connection()
+    public async Task A_stream_that_keeps_its_last_read_loses_its_places()
     {
-        var unread = Reply(host: 1, 60 * MiB);
-        var flow = unread.Clock.Flow;
-        var streams = Enumerable
-            .Range(0, 500)
-            .Select(_ => _accounts.Replies.Enqueue(flow, unread.Connection)!)
-            .ToList();
-        var other = _accounts.Replies.Enqueue(flow, Request(host: 1).Connection)!;
+        var page = Request(host: 1);
+        using (await page.AdmitReadAsync(default))
+        {
+            page.Charge(20 * MiB, scannedBytes: 0);
+        }
 
-        unread.Memory.EndReply();
+        var waiting = WaitAsync(Request(host: 1));
+        Assert.Equal(1, _accounts.Reads.WaitingCount);
 
-        Assert.True(other.Admitted!.Task.IsCompleted);
-        Assert.InRange(streams.Count(stream => stream.Admitted!.Task.IsCompleted), 2, 100);
-        streams.Append(other).Reverse().ToList().ForEach(_accounts.Replies.Remove);
-        Assert.Equal(0, _accounts.Replies.WaitingCount);
-    }
-
-    [Fact]
-    public async Task Large_replies_wait_only_while_the_handshakes_of_a_crowd_succeed()
-    {
-        Reply(host: 1, 2 * MiB);
-        _accounts.Replies.OnHandshakeDone(others: 50);
-
-        var list = WaitAsync(Request(host: 1));
-        await WaitAsync(Request(host: 1, "get"));
-        await WaitAsync(Request(host: 2));
-
-        Assert.Equal(1, _accounts.Replies.WaitingCount);
-        _time.Advance(TimeSpan.FromSeconds(1));
-        await list;
-    }
-
-    [Fact]
-    public async Task A_crowd_that_never_ends_delays_a_list_by_a_second()
-    {
-        Reply(host: 1, 2 * MiB);
-        _time.Advance(TimeSpan.FromSeconds(1));
-        _accounts.Replies.OnHandshakeDone(others: 50);
-
-        await WaitAsync(Request(host: 1));
+        Pass(Places.Timeout);
+        await waiting;
     }
 
     [Fact]
@@ -154,7 +151,21 @@ public sealed class WaitingTests : IDisposable
         await leaves.CancelAsync();
 
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting);
-        Assert.Equal(0, _accounts.Replies.WaitingCount);
+        Assert.Equal(0, _accounts.Reads.WaitingCount);
+    }
+
+    [Fact]
+    public void Connections_without_a_user_do_not_evict_the_largest_user()
+    {
+        var user = Reply(host: 1, 90 * MiB).Connection;
+        user.SignIn("kubernetes");
+
+        for (var host = 2; host < 50; host++)
+        {
+            Request(host).Connection.ChargeOrClose(MiB);
+        }
+
+        Assert.True(user.IsOpen);
     }
 
     [Fact]
@@ -175,56 +186,42 @@ public sealed class WaitingTests : IDisposable
     [Fact]
     public void Handshakes_that_wait_for_the_member_stay_and_their_addresses_take_turns()
     {
+        var holders = Enumerable.Range(0, 120).SelectMany(host => Enter($"{host}", 1, isSilent: false)).ToList();
         var crowd = Enter("crowd", 700, isSilent: false);
-        var other = Enter("other", 1, isSilent: false)[0];
+        var other = Enter("other", 2, isSilent: false);
 
-        Pass(10 * HandshakeQueue.MaxPatience);
+        Pass(10 * Places.Timeout);
         Assert.Empty(_evicted);
-        Assert.Equal(_handshakes.Places, crowd.Count(entry => entry.Admitted.Task.IsCompleted));
+        Assert.Equal(702, _handshakes.WaitingCount);
 
-        crowd[..2].ForEach(_handshakes.Leave);
-        Assert.True(other.Admitted.Task.IsCompleted);
+        holders[..2].ForEach(_handshakes.Leave);
+        Assert.Equal((1, 1), (crowd.Sum(ticket => ticket.Places), other.Sum(ticket => ticket.Places)));
     }
 
     [Fact]
-    public void A_silent_peer_loses_its_place_only_to_a_waiting_one()
+    public void A_silent_peer_loses_its_place_only_while_another_waits()
     {
-        Enter("silent", _handshakes.Places, isSilent: true);
-        Pass(2 * HandshakeQueue.MaxPatience);
+        Enter("silent", 60, isSilent: true);
+        Pass(2 * Places.Timeout);
         Assert.Empty(_evicted);
 
-        Enter("valid", 1, isSilent: false);
-        Pass(2 * HandshakeQueue.MaxPatience);
+        Enter("silent", 1, isSilent: false);
+        Pass(2 * Places.Tick);
 
-        Assert.Equal(["silent"], _evicted);
+        Assert.Equal(60, _evicted.Count);
     }
 
     [Fact]
-    public void An_address_with_all_places_gives_one_to_another_within_a_second()
+    public void A_flood_delays_no_other_address_and_leaves_a_slow_client_its_timeout()
     {
-        Enter("silent", _handshakes.Places + 10, isSilent: true);
-        Pass(TimeSpan.FromSeconds(2));
-        Assert.Empty(_evicted);
+        Enter("flood", 1_000, isSilent: true);
+        Pass(Places.Timeout / 2);
 
-        Enter("valid", 1, isSilent: false);
-        Pass(TimeSpan.FromSeconds(1));
-
-        Assert.Equal(["silent"], _evicted);
-    }
-
-    [Fact]
-    public void A_flood_shortens_the_patience_for_its_own_address()
-    {
-        var flood = Enter("flood", 1_000, isSilent: true);
         var far = Enter("far", 1, isSilent: true)[0];
-        Pass(HandshakeQueue.MaxPatience + HandshakeQueue.Tick);
-        flood[.._handshakes.Places].ForEach(_handshakes.Leave);
-        _evicted.Clear();
+        Pass(Places.Timeout - Places.Tick);
 
-        Pass(HandshakeQueue.MaxPatience / 4);
-
-        Assert.True(far.Admitted.Task.IsCompleted);
-        Assert.Equal(Enumerable.Repeat("flood", _handshakes.Places - 1), _evicted);
+        Assert.Equal(1, far.Places);
+        Assert.Equal(Enumerable.Repeat("flood", 60), _evicted);
     }
 
     [Fact]
@@ -246,6 +243,8 @@ public sealed class WaitingTests : IDisposable
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => Task.WhenAll(guesses));
         Assert.False(await passwords.VerifyAsync("guess 0", attacked, Request(host: 1), default));
     }
+
+    private static Task Never() => new TaskCompletionSource().Task;
 
     private static Task WaitAsync(RequestAccount request) =>
         request.WaitToReadAsync(default).AsTask().WaitAsync(Timeout);
@@ -270,20 +269,22 @@ public sealed class WaitingTests : IDisposable
         return request;
     }
 
-    private List<HandshakeQueue.Entry> Enter(string address, int count, bool isSilent)
+    private List<Places.Ticket> Enter(string address, int count, bool isSilent)
     {
-        var entries = Enumerable
+        var tickets = Enumerable
             .Range(0, count)
-            .Select(_ => new HandshakeQueue.Entry(address, () => isSilent, () => _evicted.Add(address)))
+            .Select(_ => new Places.Ticket(new(address, "handshake"), () => isSilent, _ => _evicted.Add(address)))
             .ToList();
-        entries.ForEach(entry => _ = _handshakes.EnterAsync(entry));
-        return entries;
+        tickets.ForEach(ticket => _ = _handshakes.EnterAsync(ticket));
+        return tickets;
     }
 
     private void Pass(TimeSpan time)
     {
-        for (var passed = TimeSpan.Zero; passed < time; passed += HandshakeQueue.Tick)
+        _time.Advance(time);
+        for (var passed = TimeSpan.Zero; passed < time; passed += Places.Tick)
         {
+            _accounts.Reads.OnTick();
             _handshakes.OnTick();
         }
     }

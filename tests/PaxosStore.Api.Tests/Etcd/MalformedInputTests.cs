@@ -11,6 +11,7 @@ using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.Extensions.DependencyInjection;
 using PaxosStore.Api.Common;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 using static PaxosStore.Testing.Expect;
@@ -137,7 +138,7 @@ public sealed class MalformedInputTests : IAsyncLifetime
         }
 
         Assert.Equal(input, received);
-        Assert.InRange(account.Bytes / ConnectionAccount.RequestBytes, 1_000, 1_010);
+        Assert.InRange(account.Bytes / MemoryFactors.RequestBytes, 1_000, 1_010);
     }
 
     [Fact]
@@ -158,7 +159,7 @@ public sealed class MalformedInputTests : IAsyncLifetime
         pacer.AdvanceTo((await pacer.ReadAsync()).Buffer.End);
 
         // The first slice has two streams, and the fixed charge of a connection covers one.
-        Assert.Equal(1, account.Bytes / ConnectionAccount.RequestBytes);
+        Assert.Equal(1, account.Bytes / MemoryFactors.RequestBytes);
         pacer.AdvanceTo((await pacer.ReadAsync()).Buffer.End);
 
         client.Close(timeout: 0);
