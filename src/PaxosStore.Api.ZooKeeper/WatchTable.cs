@@ -38,6 +38,8 @@ internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifeti
     /// <summary>Gets the number of watches. Each kind of watch on a path counts.</summary>
     public int Count { get; private set; }
 
+    public static bool IsRecursive(WatchKinds kinds) => (kinds & WatchKinds.Recursive) != 0;
+
     /// <summary>Gets the number of connections that have watches, of watched paths, and of their pairs.</summary>
     public (int Connections, int Paths, int Pairs) Summarize() =>
         (GetWatchers().Length, _byPath.Count, GetWatchers().Sum(watcher => watcher.PathCount));
@@ -75,8 +77,6 @@ internal sealed class WatchTable(IKvStore store, IHostApplicationLifetime lifeti
             }
         }
     }
-
-    private static bool IsRecursive(WatchKinds kinds) => kinds.HasFlag(WatchKinds.Recursive);
 
     private Watcher[] GetWatchers()
     {

@@ -91,8 +91,7 @@ internal sealed class Watcher(
             }
         }
 
-        _recursiveCount +=
-            (kinds.HasFlag(WatchKinds.Recursive) ? 1 : 0) - (before.HasFlag(WatchKinds.Recursive) ? 1 : 0);
+        _recursiveCount += (WatchTable.IsRecursive(kinds) ? 1 : 0) - (WatchTable.IsRecursive(before) ? 1 : 0);
         table.Set(this, path, kinds, _position);
     }
 

@@ -3,6 +3,8 @@ using CsCheck;
 using DiffPlex.DiffBuilder.Model;
 using PaxosStore.Dashboard.Common;
 using PaxosStore.Dashboard.Trees;
+using PaxosStore.Kv.Memory;
+using PaxosStore.Testing.Growth;
 
 namespace PaxosStore.Dashboard.Tests;
 
@@ -75,6 +77,14 @@ public class TextTests
     [InlineData("[\"\\ud800\"]")]
     public void Broken_json_is_not_indented(string value) =>
         Assert.Null(ValueText.IndentJson(Encoding.UTF8.GetBytes(value), maxBytes: 100));
+
+    [Fact]
+    public void PerEditedByte_covers_the_text_of_a_binary_value()
+    {
+        var value = new byte[100_000];
+        var allocated = Allocation.Of(() => EditFormats.For(value).ToText(value));
+        Allocation.AssertCovers(MemoryFactors.PerEditedByte * value.Length, allocated);
+    }
 
     [Theory]
     [InlineData("[1", ",1", "]", 62)]

@@ -201,7 +201,9 @@ internal sealed partial class ConsulCall
         where T : class
     {
         var body = await ReadBodyAsync();
-        await Account.BeginDecodingAsync(MemoryFactors.ConsulJsonCopies * DecodingCost.OfJson(new ReadOnlySequence<byte>(body)));
+        await Account.BeginDecodingAsync(
+            MemoryFactors.ConsulJsonCopies * DecodingCost.OfJson(new ReadOnlySequence<byte>(body))
+        );
         var json = body.AsSpan().Trim(" \t\r\n"u8);
         var isEmpty = json.IsEmpty || json.SequenceEqual("null"u8);
         return isEmpty ? null : RequestDecoder.Decode(json, ConsulJson.Contract<T>(), errorPrefix);

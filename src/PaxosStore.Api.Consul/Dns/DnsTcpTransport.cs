@@ -68,7 +68,7 @@ internal sealed class DnsTcpTransport(IPEndPoint address, int timeoutMs, ClientA
         private TaskCompletionSource? _answered;
         private ConnectionTable.Place? _place;
         private ConnectionAccount? _account;
-        private long _largestMessage;
+        private long _chargedBytes;
         private int _isClosed;
 
         public IServerTransport Transport => transport;
@@ -104,10 +104,11 @@ internal sealed class DnsTcpTransport(IPEndPoint address, int timeoutMs, ClientA
                 var bytes = new byte[sizeof(ushort)];
                 await _stream.ReadExactlyAsync(bytes, timeout.Token);
                 var length = sizeof(ushort) + BinaryPrimitives.ReadUInt16BigEndian(bytes);
-                Charge(length);
+                Charge(MemoryFactors.PerDnsByte * length);
                 Array.Resize(ref bytes, length);
                 var message = new ArraySegment<byte>(bytes).Slice(sizeof(ushort));
                 await _stream.ReadExactlyAsync(message, timeout.Token);
+                Charge(DecodingCost.OfDns(message));
 
                 // Close the connection on an unsupported message, because the server would never answer it.
                 if (DnsMessage.Parse(message).OperationCode != OperationCode.Query)
@@ -137,7 +138,7 @@ internal sealed class DnsTcpTransport(IPEndPoint address, int timeoutMs, ClientA
             try
             {
                 var bytes = package.ToArraySegment(true);
-                Charge(bytes.Count);
+                Charge(MemoryFactors.PerDnsAnswerByte * bytes.Count);
                 await _stream.WriteAsync(bytes, token);
                 return true;
             }
@@ -159,22 +160,22 @@ internal sealed class DnsTcpTransport(IPEndPoint address, int timeoutMs, ClientA
             _account?.Dispose();
         }
 
-        /// <summary>Charges the largest message, because the connection keeps one at a time.</summary>
-        private void Charge(int messageBytes)
+        /// <summary>Charges the memory of the largest message, because the connection keeps one at a time.</summary>
+        private void Charge(long bytes)
         {
-            if (messageBytes <= _largestMessage || _account is null)
+            if (bytes <= _chargedBytes || _account is null)
             {
                 return;
             }
 
-            if (!_account.TryCharge(MemoryFactors.PerDnsByte * (messageBytes - _largestMessage)))
+            if (!_account.TryCharge(bytes - _chargedBytes))
             {
                 _account.OnRefused();
                 socket.Dispose();
                 throw new IOException("The member has no memory for the message.");
             }
 
-            _largestMessage = messageBytes;
+            _chargedBytes = bytes;
         }
 
         private static bool IsDisconnect(Exception e) =>

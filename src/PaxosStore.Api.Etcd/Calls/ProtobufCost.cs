@@ -8,14 +8,16 @@ namespace PaxosStore.Api.Etcd.Calls;
 /// <summary>The <see cref="DecodingCost"/> of a protobuf message.</summary>
 internal static class ProtobufCost
 {
-    private const int MaxUnscannedBytes = 1 << 10;
+    // Even the worst message of this size needs no more than a request may use without a charge.
+    private const int MaxUnscannedBytes = 64;
     private const int MaxDepth = 100;
 
     /// <param name="empty">A message of the type. Its descriptor is slow to load at first.</param>
     public static long Of(in ReadOnlySequence<byte> message, IMessage empty) =>
         message.Length <= MaxUnscannedBytes
             ? MemoryFactors.PerShortMessageByte * message.Length
-            : (MemoryFactors.PerCopiedByte * message.Length) + (CountFields(message, empty.Descriptor, depth: 0) * MemoryFactors.FieldBytes);
+            : (MemoryFactors.PerCopiedByte * message.Length)
+                + (CountFields(message, empty.Descriptor, depth: 0) * MemoryFactors.FieldBytes);
 
     /// <summary>Counts the fields at all depths. The parser reports what is malformed.</summary>
     private static long CountFields(in ReadOnlySequence<byte> message, MessageDescriptor type, int depth)

@@ -30,7 +30,11 @@ internal sealed class EventStreams(StreamCancellation streams, TimeProvider time
         try
         {
             var after = await FindStartAsync(call, end.Token);
-            if (!call.Account.Memory.TryCharge(MemoryFactors.EventStreamBytes + (MemoryFactors.PerWatchedByte * call.Keys.Start.Length)))
+            if (
+                !call.Account.Memory.TryCharge(
+                    MemoryFactors.EventStreamBytes + (MemoryFactors.PerWatchedByte * call.Keys.Start.Length)
+                )
+            )
             {
                 throw new KvException(KvErrorCode.Overloaded);
             }

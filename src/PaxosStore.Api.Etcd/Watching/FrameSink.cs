@@ -21,7 +21,8 @@ internal sealed class FrameSink(
     private int _bufferedBytes;
 
     /// <summary>Returns the memory that sending an event takes.</summary>
-    internal long GetSendingBytes(long eventBytes) => isJson ? (MemoryFactors.PerJsonEventByte * eventBytes) + MemoryFactors.RecordBytes : eventBytes;
+    internal long GetSendingBytes(long eventBytes) =>
+        isJson ? (MemoryFactors.PerJsonEventByte * eventBytes) + MemoryFactors.RecordBytes : eventBytes;
 
     internal async ValueTask WriteAsync(WatchFrame frame, CancellationToken cancellation)
     {

@@ -62,7 +62,8 @@ internal sealed class StreamWatcher : IDisposable
     /// <summary>Gets or sets whether events were sent since the last periodic progress notification.</summary>
     internal bool HasSentEvents { get; set; }
 
-    internal static long GetKeyBytes(KeyRange range) => (long)MemoryFactors.PerWatchedByte * (range.Start.Length + (range.End?.Length ?? 0));
+    internal static long GetKeyBytes(KeyRange range) =>
+        (long)MemoryFactors.PerWatchedByte * (range.Start.Length + (range.End?.Length ?? 0));
 
     /// <summary>Puts the watcher into the ready queue unless it is there already. Any thread may call this.</summary>
     internal void MarkReady()

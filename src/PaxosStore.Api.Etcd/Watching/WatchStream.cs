@@ -225,7 +225,10 @@ internal sealed class WatchStream(
     private string? Charge(WatchCreateRequest request)
     {
         var newSlots = _watchers.Count + _compactedIds.Count < _chargedSlots ? 0 : 1;
-        var bytes = MemoryFactors.WatcherBytes + StreamWatcher.GetKeyBytes(GetRange(request)) + (newSlots * MemoryFactors.WatcherSlotBytes);
+        var bytes =
+            MemoryFactors.WatcherBytes
+            + StreamWatcher.GetKeyBytes(GetRange(request))
+            + (newSlots * MemoryFactors.WatcherSlotBytes);
         if (!caller.Account.Memory.TryCharge(bytes))
         {
             return EtcdErrors.WatchRefused(EtcdErrors.FromStore(KvErrorCode.Overloaded));

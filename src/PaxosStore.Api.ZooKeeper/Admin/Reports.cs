@@ -251,7 +251,10 @@ internal sealed class Reports(
     {
         foreach (var item in items)
         {
-            budget.Charge(MemoryFactors.RecordBytes + ((long)MemoryFactors.PerReportedCharacter * getPath(item).Length), 0);
+            budget.Charge(
+                MemoryFactors.ReportedPathBytes + ((long)MemoryFactors.PerReportedCharacter * getPath(item).Length),
+                0
+            );
             yield return item;
         }
     }

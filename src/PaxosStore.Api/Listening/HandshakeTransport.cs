@@ -38,7 +38,11 @@ internal sealed class HandshakeTransport(IDuplexPipe inner, ConnectionAccount ac
                 return false;
             }
 
-            _ticket = new Places.Ticket(new Flow(account.RemoteAddress, "handshake"), () => _waitsForPeer, _ => Evict());
+            _ticket = new Places.Ticket(
+                new Flow(account.RemoteAddress, "handshake"),
+                () => _waitsForPeer,
+                _ => Evict()
+            );
             await account.Member.Handshakes.EnterAsync(_ticket).WaitAsync(closed);
             await TakeTurnAsync();
             return account.ChargeTls();

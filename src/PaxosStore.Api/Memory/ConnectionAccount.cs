@@ -93,7 +93,8 @@ internal sealed class ConnectionAccount : MemoryHolder, IConnectionMemory, ITime
     protected override TimeSpan IdleTime => Member.Time.GetElapsedTime(_usedAt);
 
     /// <summary>Charges the fixed cost. Returns false if the member has no memory for the connection.</summary>
-    public bool TryAdmit(bool isHttp2) => TryCharge(MemoryFactors.ConnectionBytes + (isHttp2 ? MemoryFactors.Http2Bytes : 0));
+    public bool TryAdmit(bool isHttp2) =>
+        TryCharge(MemoryFactors.ConnectionBytes + (isHttp2 ? MemoryFactors.Http2Bytes : 0));
 
     /// <summary>Charges a TLS session before its handshake. Returns false if the connection has been closed.</summary>
     public bool ChargeTls()

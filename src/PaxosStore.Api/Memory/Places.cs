@@ -34,8 +34,8 @@ internal sealed class Places(MemoryAccount memory, Func<Task> nextTick)
     private volatile int _held;
     private bool _isTicking;
 
-    /// <summary>Gets the number of places. Together they stand for a quarter of the account.</summary>
-    public int Count => (int)Math.Clamp(memory.CapacityBytes / 4 / PlaceBytes, 16, 4_096);
+    /// <summary>Gets the number of places. Together they stand for up to a quarter of the account.</summary>
+    public int Count => (int)Math.Clamp(memory.CapacityBytes / 4 / PlaceBytes, 16, 1_024);
 
     /// <summary>Gets whether anybody could have to wait. It takes no lock.</summary>
     public bool AreScarce => _held >= Count / 2;
@@ -109,7 +109,7 @@ internal sealed class Places(MemoryAccount memory, Func<Task> nextTick)
         }
     }
 
-    /// <summary>Counts one tick against the holders that wait for their clients. Returns whether any are left.</summary>
+    /// <summary>Counts one tick against the holders who wait for a client. Returns whether to go on.</summary>
     public bool OnTick()
     {
         List<Ticket> overdue = [];

@@ -132,7 +132,7 @@ internal sealed class RequestAccount : IReadBudget, IDisposable
 
     /// <summary>
     /// Returns a ticket for the places of a read. A stream that only keeps its last read, such as an open page of the
-    /// dashboard, waits for its client too. An overdue reply goes on without places, until the account needs its memory.
+    /// dashboard, waits for its client too. An overdue reply goes on without places.
     /// </summary>
     public Places.Ticket CreateTicket() =>
         new(Clock.Flow, () => _memory.WaitsForClient || !_isReading, Connection.Member.Reads.Leave);

@@ -123,7 +123,10 @@ public sealed class KvBackup : IStoreBackup
     private static long MeasureMemory(KvView view) =>
         MemoryFactors.BackupBytes
         + (view.Used.MemoryBytes / MemoryFactors.StateBytesPerBackupByte)
-        + Math.Min(view.Used.LargeBytes / MemoryFactors.LargeBytesPerBackupByte, view.Used.MemoryBytes / MemoryFactors.StateBytesPerFirstKeyByte)
+        + Math.Min(
+            view.Used.LargeBytes / MemoryFactors.LargeBytesPerBackupByte,
+            view.Used.MemoryBytes / MemoryFactors.StateBytesPerFirstKeyByte
+        )
         + ((long)view.Leases.Count * MemoryFactors.BackupLeaseBytes)
         + view.Auth.Bytes;
 

@@ -239,7 +239,8 @@ public sealed class CatalogView(KvView view)
             .Select(version => Of(version, CatalogService.Read, keeps: static _ => false, out _));
 
     /// <summary>Charges a string that a reader keeps of a scanned record, with its entry in a set.</summary>
-    public void Keep(ReadOnlySpan<char> text) => view.Reader.Budget?.Charge(MemoryFactors.KeptStringBytes + (MemoryFactors.PerDecodedByte * text.Length), 0);
+    public void Keep(ReadOnlySpan<char> text) =>
+        view.Reader.Budget?.Charge(MemoryFactors.KeptStringBytes + (MemoryFactors.PerDecodedByte * text.Length), 0);
 
     /// <summary>The services of a node.</summary>
     public IEnumerable<Recorded<CatalogService>> ServicesOf(string node) =>

@@ -3,7 +3,8 @@ namespace PaxosStore.Kv.Memory;
 /// <summary>
 /// All factors by which work is charged to a <see cref="MemoryAccount"/> before it allocates. Code that charges more
 /// than the bytes of a buffer takes its factor from here. A factor that is too small lets clients exhaust the heap
-/// within all limits, so <c>MemoryFactorTests</c> compare them with what the runtime allocates.
+/// within all limits, so <c>MemoryFactorTests</c> compare them with what the runtime allocates. They can't
+/// measure native memory, or work on several threads, which only the pressure tests cover.
 /// </summary>
 /// <remarks>They are local to a member, and so no part of the format, unlike the costs of commands.</remarks>
 public static class MemoryFactors
@@ -32,7 +33,7 @@ public static class MemoryFactors
     public const int StreamEntryBytes = 64;
 
     /// <summary>A decoded header field without its text: two strings and an entry in a dictionary.</summary>
-    public const int HeaderFieldBytes = 96;
+    public const int HeaderFieldBytes = 128;
 
     /// <summary>Each byte of a connection's longest header: the decoder's buffers, and the string.</summary>
     public const int PerHeaderByte = 4;
@@ -49,7 +50,7 @@ public static class MemoryFactors
     public const int FieldBytes = 160;
 
     /// <summary>Each byte of a protobuf message that is too short for its fields to be counted.</summary>
-    public const int PerShortMessageByte = 16;
+    public const int PerShortMessageByte = 64;
 
     /// <summary>Each byte of JSON, which is copied and becomes a character.</summary>
     public const int PerJsonByte = 3;
@@ -66,8 +67,14 @@ public static class MemoryFactors
     /// <summary>A DNS query, with its answer.</summary>
     public const int DnsQueryBytes = 8 << 10;
 
-    /// <summary>Each byte of a DNS message. A compressed name of two bytes becomes an object with all labels.</summary>
-    public const int PerDnsByte = 16;
+    /// <summary>Each byte of a DNS query over TCP. A label of two bytes becomes a string.</summary>
+    public const int PerDnsByte = 48;
+
+    /// <summary>A compressed name in such a query. Its two bytes become an object with up to 127 labels.</summary>
+    public const int DnsNameBytes = 11 << 10;
+
+    /// <summary>Each byte of the answer, whose records stay in memory until the client has taken it.</summary>
+    public const int PerDnsAnswerByte = 16;
 
     /// <summary>A compiled regular expression, without its sets.</summary>
     public const int PatternBytes = 128 << 10;
@@ -95,7 +102,7 @@ public static class MemoryFactors
     /// <summary>Each stored byte that is decoded: a character, and one copy of it.</summary>
     public const int PerDecodedByte = 4;
 
-    /// <summary>A change in the history, or an old version, without its name: a record and its entry in an index.</summary>
+    /// <summary>A change in the history, or an old version, without its name: a record and its index entry.</summary>
     public const int ChangeBytes = 2 * RecordBytes;
 
     /// <summary>Each byte of a block of the history files: its events and values, as read and as unpacked.</summary>
@@ -104,7 +111,10 @@ public static class MemoryFactors
     /// <summary>The plan to compare one large value, and the outcome.</summary>
     public const int ComparisonBytes = 192;
 
-    /// <summary>Each character of a path in one of ZooKeeper's reports, which is built as text and as JSON.</summary>
+    /// <summary>A path in one of ZooKeeper's reports, which is built as text and as JSON.</summary>
+    public const int ReportedPathBytes = 512;
+
+    /// <summary>Each character of that path.</summary>
     public const int PerReportedCharacter = 12;
 
     // Replies and watches.
@@ -167,10 +177,10 @@ public static class MemoryFactors
     /// <summary>What TLS adds to a probe's connection.</summary>
     public const int ProbeTlsBytes = 64 << 10;
 
-    /// <summary>A client of the agent: its connection, the read-ahead, a request, and a connection to a server.</summary>
+    /// <summary>A client of the agent: its connection, the read-ahead, a request, and a server's socket.</summary>
     public const int AgentConnectionBytes = 48 << 10;
 
-    /// <summary>Each byte of a header in the agent. The web server, the proxy and the HTTP client keep copies.</summary>
+    /// <summary>Each byte of a header in the agent. The web server, the proxy and its client keep copies.</summary>
     public const int PerAgentHeaderByte = 16;
 
     // The dashboard.

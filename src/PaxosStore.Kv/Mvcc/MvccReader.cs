@@ -40,7 +40,10 @@ internal readonly record struct MvccReader(KeyNode? Root, long Revision, long Co
     /// <param name="isKept">False if the read drops the record at once, so that it costs only time.</param>
     public void ChargeDecoding(KeyVersion version, int strings, bool isKept = true)
     {
-        var bytes = MemoryFactors.RecordBytes + ((long)MemoryFactors.PerDecodedByte * version.Value.Length) + ((long)MemoryFactors.StringBytes * strings);
+        var bytes =
+            MemoryFactors.RecordBytes
+            + ((long)MemoryFactors.PerDecodedByte * version.Value.Length)
+            + ((long)MemoryFactors.StringBytes * strings);
         Budget?.Charge(isKept ? bytes : 0, isKept ? 0 : bytes);
     }
 

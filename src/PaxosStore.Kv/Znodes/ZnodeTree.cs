@@ -74,9 +74,14 @@ public readonly struct ZnodeTree
     {
         var range = ZnodeKeys.Children(path);
         var children = Live(range);
-        _reader.Budget?.Charge((long)MemoryFactors.ChildBytes * children.Count, children.Sum(child => (long)child.Key.Length));
-        var names = children.ConvertAll(child => (ReadOnlyMemory<byte>)child.Key.AsMemory(range.Start.Length));
-        foreach (var name in GetBuiltInChildren(path))
+        _reader.Budget?.Charge(
+            (long)MemoryFactors.ChildBytes * children.Count,
+            children.Sum(child => (long)child.Key.Length)
+        );
+        var builtIn = GetBuiltInChildren(path);
+        var names = new List<ReadOnlyMemory<byte>>(children.Count + builtIn.Length);
+        children.ForEach(child => names.Add(child.Key.AsMemory(range.Start.Length)));
+        foreach (var name in builtIn)
         {
             names.Add(Encoding.UTF8.GetBytes(name));
         }

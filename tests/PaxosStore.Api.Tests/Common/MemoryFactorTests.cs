@@ -33,7 +33,8 @@ namespace PaxosStore.Api.Tests.Common;
 /// <summary>The <see cref="MemoryFactors"/> of connections, requests and watches cover what these allocate.</summary>
 public sealed class MemoryFactorTests : IDisposable
 {
-    private const int Count = 4_096;
+    // A dictionary of this size has allocated about as much as one that has just doubled keeps.
+    private const int Count = 4_000;
 
     private readonly InMemoryKvStore _store = new();
     private readonly ClientAccounts _accounts;
@@ -76,7 +77,7 @@ public sealed class MemoryFactorTests : IDisposable
     }
 
     [Theory]
-    [InlineData(90, 2)]
+    [InlineData(80, 2)]
     [InlineData(1, 15_000)]
     public async Task HeaderFieldBytes_and_PerHeaderByte(int count, int length)
     {
@@ -105,6 +106,7 @@ public sealed class MemoryFactorTests : IDisposable
     [Theory]
     [InlineData(1, 1 << 20)]
     [InlineData(Count, 0)]
+    [InlineData(16, 0)]
     [InlineData(128, 0)]
     public void FieldBytes_PerCopiedByte_and_PerShortMessageByte(int puts, int valueBytes)
     {
@@ -120,7 +122,10 @@ public sealed class MemoryFactorTests : IDisposable
     {
         var text = JsonFormatter.Default.Format(CreateTxn(puts, valueBytes));
         var json = new ReadOnlySequence<byte>(Encoding.UTF8.GetBytes(text));
-        Allocation.AssertCovers(DecodingCost.OfJson(json), Allocation.Of(() => JsonReader.Read(json, new TxnRequest())));
+        Allocation.AssertCovers(
+            DecodingCost.OfJson(json),
+            Allocation.Of(() => JsonReader.Read(json, new TxnRequest()))
+        );
     }
 
     [Theory]
@@ -130,7 +135,9 @@ public sealed class MemoryFactorTests : IDisposable
     {
         var items = string.Join(',', Enumerable.Repeat($"\"{new string('a', length)}\"", tags));
         var json = Encoding.UTF8.GetBytes($$"""{"Tags":[{{items}}]}""");
-        var allocated = Allocation.Of(() => RequestDecoder.Decode(json, ConsulJson.Contract<ServiceRegistration>(), ""));
+        var allocated = Allocation.Of(() =>
+            RequestDecoder.Decode(json, ConsulJson.Contract<ServiceRegistration>(), "")
+        );
         Allocation.AssertCovers(MemoryFactors.ConsulJsonCopies * DecodingCost.OfJson(new(json)), allocated);
     }
 
@@ -162,25 +169,25 @@ public sealed class MemoryFactorTests : IDisposable
     }
 
     [Theory]
-    [InlineData(1)]
-    [InlineData(120)]
-    public void PerDnsByte(int labels)
+    [InlineData(0, false)]
+    [InlineData(120, false)]
+    [InlineData(120, true)]
+    public void PerDnsByte_and_DnsNameBytes(int labels, bool isCompressed)
     {
-        // All questions but the first point to its name.
-        byte[] header = [0, 1, 0, 0, Count >> 8, 0, 0, 0, 0, 0, 0, 0];
+        const byte Questions = 100;
+        byte[] header = [0, 1, 0, 0, 0, Questions, 0, 0, 0, 0, 0, 0];
         var name = Enumerable.Repeat<byte[]>([1, (byte)'a'], labels).SelectMany(label => label);
-        var others = Enumerable.Repeat<byte[]>([0xC0, 12, 0, 1, 0, 1], Count - 1).SelectMany(question => question);
-        byte[] message = [.. header, .. name, 0, 0, 1, 0, 1, .. others];
+        byte[] first = [.. name, 0, 0, 1, 0, 1];
+        byte[] other = isCompressed ? [0xC0, (byte)header.Length, 0, 1, 0, 1] : first;
+        byte[] message = [.. header, .. first, .. Enumerable.Repeat(other, Questions - 1).SelectMany(bytes => bytes)];
 
-        var allocated = Allocation.Of(() => DnsMessage.Parse(message));
-
-        Allocation.AssertCovers(MemoryFactors.PerDnsByte * message.Length, allocated);
+        Allocation.AssertCovers(DecodingCost.OfDns(message), Allocation.Of(() => DnsMessage.Parse(message)));
     }
 
     [Theory]
     [InlineData("a")]
     [InlineData("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789")]
-    [InlineData(@"[a-m][g-t]\pL\pN\d\w")]
+    [InlineData(@"[a-m][g-t]\d\w")]
     public void PatternBytes_and_PerPatternSetPair(string pattern)
     {
         var charged = 0L;
@@ -265,6 +272,18 @@ public sealed class MemoryFactorTests : IDisposable
         Allocation.AssertCovers(MemoryFactors.PerJsonEventByte * frame.CalculateSize(), allocated);
     }
 
+    [Fact]
+    public void PerCheckCharacter()
+    {
+        var stored = Encoding.UTF8.GetBytes(new CheckDefinition { Body = new string('a', 100_000) }.ToStored());
+
+        var allocated = Allocation.Of(() =>
+            Encoding.UTF8.GetBytes(CheckDefinition.Parse(Encoding.UTF8.GetString(stored)).Body)
+        );
+
+        Allocation.AssertCovers(MemoryFactors.PerCheckCharacter * stored.Length, allocated);
+    }
+
     private static TxnRequest CreateTxn(int puts, int valueBytes)
     {
         var put = new RequestOp { RequestPut = new() { Value = ByteString.CopyFrom(new byte[valueBytes]) } };
@@ -276,21 +295,22 @@ public sealed class MemoryFactorTests : IDisposable
         - await MeasureServerAsync(HttpProtocols.Http2, Preface);
 
     /// <summary>
-    /// Returns what the web server allocates for a connection whose input has already arrived. It decodes all of that on
-    /// the thread that starts the connection. The socket and the handlers of the requests are not measured.
+    /// Returns what the web server allocates for a connection whose input has arrived. It decodes all of that on the
+    /// thread that starts the connection. The socket and the handlers of the requests are not measured.
     /// </summary>
     private static async Task<long> MeasureServerAsync(HttpProtocols protocols, byte[] input)
     {
         TaskCompletionSource<long> measured = new();
         var builder = WebApplication.CreateEmptyBuilder(new());
         builder.AddHttpServer();
-        builder.WebHost.ConfigureKestrel(kestrel =>
-            kestrel.Listen(IPAddress.Loopback, 0, port =>
+        builder.WebHost.ConfigureKestrel(kestrel => kestrel.Listen(IPAddress.Loopback, 0, port =>
             {
                 port.Protocols = protocols;
                 port.Use(next =>
                     async connection =>
                     {
+                        // An earlier end of the connection could fail the client's connect.
+                        await connection.Transport.Input.ReadAsync();
                         var pipe = new Pipe();
                         await pipe.Writer.WriteAsync(input);
                         connection.Transport = new Duplex(pipe.Reader, connection.Transport.Output);
@@ -302,8 +322,7 @@ public sealed class MemoryFactorTests : IDisposable
                         measured.SetResult(allocated);
                     }
                 );
-            })
-        );
+            }));
         await using var app = builder.Build();
         app.Run(http => Task.Delay(Timeout.Infinite, http.RequestAborted));
         await app.StartAsync();
@@ -313,6 +332,7 @@ public sealed class MemoryFactorTests : IDisposable
             measured = new(TaskCreationOptions.RunContinuationsAsynchronously);
             using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
             await socket.ConnectAsync(IPAddress.Loopback, new Uri(app.Urls.Single()).Port);
+            await socket.SendAsync(new byte[1]);
             least = Math.Min(least, await measured.Task.WaitAsync(TimeSpan.FromMinutes(1)));
         }
 

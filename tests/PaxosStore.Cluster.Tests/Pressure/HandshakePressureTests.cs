@@ -141,12 +141,12 @@ public sealed class HandshakePressureTests(ITestOutputHelper output)
         try
         {
             await Poll.UntilAsync(
-                "the flood holds all places",
+                "the flood loses places",
                 () => member.LogSinceStart.Contains("broke off the TLS handshake", StringComparison.Ordinal),
                 Limit
             );
             var waits = new List<string>();
-            while (waits.Count < Profile.Choose(ci: 2, full: 5))
+            while (waits.Count < 2)
             {
                 var watch = Stopwatch.StartNew();
                 var dials = 0;

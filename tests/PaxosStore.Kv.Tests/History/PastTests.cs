@@ -380,7 +380,7 @@ public class PastTests
         public void Charge(long allocatedBytes, long scannedBytes) => Bytes += scannedBytes;
     }
 
-    private sealed class MemoryHistory : IHistoryStore
+    internal sealed class MemoryHistory : IHistoryStore
     {
         public List<CompactedRun> Runs { get; } = [];
 

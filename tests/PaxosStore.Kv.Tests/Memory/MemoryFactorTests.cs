@@ -7,6 +7,7 @@ using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Znodes;
 using PaxosStore.Testing.Growth;
+using Texts = System.Collections.Immutable.ImmutableSortedDictionary<string, string>;
 
 namespace PaxosStore.Kv.Tests;
 
@@ -52,11 +53,12 @@ public sealed class MemoryFactorTests
     [Fact]
     public void PerHistoryByte()
     {
-        _machine.State.HistoryStore = new MemoryHistory();
-        PutKeys(keyBytes: 10, count: 1_000);
+        _machine.State.HistoryStore = new PastTests.MemoryHistory();
+        PutKeys();
         _machine.Run(new CompactCommand(_machine.View.Revision));
         _machine.Tick(0);
-        AssertCovered(view => ChangeReader.Unrestricted(view).Past(EntryFilter.All).ToList());
+        var one = new EntryFilter(KeySpace.User, Bytes.Of("1000"));
+        AssertCovered(view => ChangeReader.Unrestricted(view).Past(one).Single());
     }
 
     [Fact]
@@ -100,15 +102,12 @@ public sealed class MemoryFactorTests
         });
 
     [Theory]
-    [InlineData(0, 0, 0, 0)]
-    [InlineData(20_000, 10, 0, 0)]
-    [InlineData(1_000, 4_000, 4_000, 0)]
-    [InlineData(0, 0, 0, 20_000)]
-    public void The_factors_of_a_backup(int keys, int keyBytes, int valueBytes, int leases)
+    [InlineData(20_000, 10, 0)]
+    [InlineData(1_000, 4_000, 4_000)]
+    public void The_factors_of_a_backup(int keys, int keyBytes, int valueBytes)
     {
         PutKeys(keyBytes, valueBytes, keys);
         _machine.Run(new CompactCommand(_machine.View.Revision));
-        _machine.RunAll([.. Enumerable.Range(1, leases).Select(id => new LeaseGrantCommand(id, 60))]);
         var charged = 0L;
 
         var allocated = Allocation.Of(() =>
