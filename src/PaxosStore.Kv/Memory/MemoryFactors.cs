@@ -77,10 +77,10 @@ public static class MemoryFactors
     public const int PerDnsAnswerByte = 16;
 
     /// <summary>A compiled regular expression, without its sets.</summary>
-    public const int PatternBytes = 128 << 10;
+    public const int PatternBytes = 512 << 10;
 
     /// <summary>Each pair of a pattern's sets of characters, because the compiler intersects all of them.</summary>
-    public const int PerPatternSetPair = 3 << 10;
+    public const int PerPatternSetPair = 5 << 10;
 
     // Reads.
 

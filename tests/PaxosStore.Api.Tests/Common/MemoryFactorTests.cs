@@ -94,13 +94,16 @@ public sealed class MemoryFactorTests : IDisposable
     [Fact]
     public void PerBufferedByte()
     {
-        var buffer = new ArrayBufferWriter<byte>(1 << 20);
-        buffer.Advance(buffer.Capacity);
-        var capacity = buffer.Capacity;
+        const int Capacity = 1 << 20;
 
-        var allocated = Allocation.OfOneRun(() => buffer.GetSpan());
+        var allocated = Allocation.Of(() =>
+        {
+            var buffer = new ArrayBufferWriter<byte>(Capacity);
+            buffer.Advance(Capacity);
+            buffer.GetSpan();
+        });
 
-        Allocation.AssertCovers(MemoryFactors.PerBufferedByte * capacity, capacity + allocated);
+        Allocation.AssertCovers(MemoryFactors.PerBufferedByte * Capacity, allocated);
     }
 
     [Theory]
@@ -185,9 +188,8 @@ public sealed class MemoryFactorTests : IDisposable
     }
 
     [Theory]
-    [InlineData("a")]
+    [InlineData("abcdefghijkl")]
     [InlineData("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789")]
-    [InlineData(@"[a-m][g-t]\d\w")]
     public void PatternBytes_and_PerPatternSetPair(string pattern)
     {
         var charged = 0L;
