@@ -34,7 +34,6 @@ internal sealed class ConnectionAccount : MemoryHolder, IConnectionMemory, ITime
 
     private readonly Lock _gate = new();
     private readonly Action _abort;
-    private readonly long _openedAt;
     private long _unreadBytes;
     private long _maxHeaderLength = 2 << 10;
     private int _busyReaders;
@@ -51,7 +50,7 @@ internal sealed class ConnectionAccount : MemoryHolder, IConnectionMemory, ITime
     {
         Member = accounts;
         _abort = abort;
-        _openedAt = _usedAt = accounts.Time.GetTimestamp();
+        _usedAt = accounts.Time.GetTimestamp();
         Remote = remote;
         Open();
     }
@@ -65,9 +64,6 @@ internal sealed class ConnectionAccount : MemoryHolder, IConnectionMemory, ITime
     public EndPoint? Remote { get; }
 
     public TimeProvider Time => Member.Time;
-
-    /// <summary>Gets the time since the connection was opened.</summary>
-    public TimeSpan Age => Time.GetElapsedTime(_openedAt);
 
     /// <summary>Gets the connection's place among the open files, or null if it has no socket.</summary>
     public ConnectionTable.Place? Place { get; init; }
