@@ -21,7 +21,7 @@ internal sealed class Handshake(
     IKvStore store,
     Authenticator authenticator,
     StartupGate gate,
-    RecentStatus status,
+    OutageMonitor outages,
     StreamCancellation streams,
     Clients clients,
     WatchTable watches,
@@ -125,6 +125,15 @@ internal sealed class Handshake(
         return bytes;
     }
 
+    private async Task<bool> HasLeaderAsync(TimeSpan maxWait, CancellationToken cancellation)
+    {
+        var election = outages.WaitForLeaderAsync(cancellation).AsTask();
+        await ((Task)election.WaitAsync(maxWait, time, cancellation)).ConfigureAwait(
+            ConfigureAwaitOptions.SuppressThrowing
+        );
+        return election is { IsCompletedSuccessfully: true, Result: true } && store.Outage == Outage.None;
+    }
+
     private async Task ConnectAsync(
         ConnectionContext connection,
         RequestAccount account,
@@ -132,11 +141,12 @@ internal sealed class Handshake(
         CancellationTokenSource cancellation
     )
     {
-        // Wait for a starting member for at most a quarter of the session timeout. The client needs the rest to try the
-        // other members before its session expires.
+        // Wait for a starting member or an election for at most a quarter of the session timeout. The client needs the
+        // rest to try the other members before its session expires.
         var timeoutMs = Math.Clamp(request.TimeoutMs, options.MinTimeoutMs, options.MaxTimeoutMs);
-        await gate.PassAsync(TimeSpan.FromMilliseconds(timeoutMs / 4), cancellation.Token);
-        if (status.Value.LeaderId == 0 && status.Refresh().LeaderId == 0)
+        var maxWait = TimeSpan.FromMilliseconds(timeoutMs / 4);
+        await gate.PassAsync(maxWait, cancellation.Token);
+        if (!await HasLeaderAsync(maxWait, cancellation.Token))
         {
             throw new KvException(KvErrorCode.NoLeader);
         }

@@ -58,12 +58,14 @@ internal sealed class BackupDirectory(string path, string memberName, ulong dire
         }
     }
 
-    /// <summary>
-    /// Deletes the oldest backups. The latest always stays, even if the clock went back and others seem newer.
-    /// </summary>
+    /// <summary>Deletes the oldest backups. The latest always stays.</summary>
+    /// <remarks>
+    /// A backup with a later date than the latest was written before the clock was set back. Such backups are deleted
+    /// first. Otherwise they would take the places of the current ones until their date has come.
+    /// </remarks>
     public void Prune(BackupFile latest, int keep)
     {
-        var old = List().Where(file => file.Path != latest.Path).Skip(keep - 1);
+        var old = List().Where(file => file.Path != latest.Path).OrderBy(file => file.Time > latest.Time).Skip(keep - 1);
         if (Cleanup.ForEach(old, file => File.Delete(file.Path)) is { } error)
         {
             throw new IOException(error.Message, error);

@@ -166,7 +166,7 @@ public sealed record Entries(Slot First, ImmutableArray<Value> Values, Slot Chos
 /// <param name="Chosen">The sender's chosen watermark.</param>
 public sealed record Truncated(Slot Base, Slot Chosen) : Message;
 
-/// <summary>Asks a learner for a piece of a snapshot.</summary>
+/// <summary>Asks for a piece of a snapshot. The acceptor passes it on as <see cref="PieceRequested"/>.</summary>
 /// <param name="Above">The snapshot must be newer than this slot.</param>
 /// <param name="Slot">The slot of the snapshot, or <see cref="Slot.Zero"/> for the newest.</param>
 /// <param name="Index">The zero-based index of the piece.</param>
@@ -238,6 +238,15 @@ public sealed record Installed(LogBase Base) : Message;
 /// <summary>Acceptor to its learner: a peer has delivered all slots through <paramref name="Chosen"/>.</summary>
 public sealed record PeerAhead(MemberId Peer, Slot Chosen) : Message;
 
+/// <summary>Acceptor to its learner, whose host keeps the snapshot: a peer asks for a piece.</summary>
+public sealed record PieceRequested(MemberId Peer, SnapshotRequest Request) : Message;
+
+/// <summary>
+/// Host to acceptor: it has sent or dropped its reply to one <see cref="RoleOutput.EntriesToServe"/> or
+/// <see cref="RoleOutput.PieceToServe"/>.
+/// </summary>
+public sealed record PeerServed(MemberId Peer) : Message;
+
 /// <summary>Learner to proposer: the configurations that govern the slots after the delivered ones.</summary>
 public sealed record Configured(ImmutableArray<EffectiveConfiguration> ActiveConfigurations) : Message;
 
@@ -268,7 +277,7 @@ public sealed record LeaderSeen(Ballot Ballot, TimeSpan RoundTrip = default) : M
 /// <summary>Acceptor to its proposer: the proposer of a ballot that can still win is alive and runs phase 1.</summary>
 public sealed record ElectionSeen(Ballot Ballot) : Message;
 
-/// <summary>Host to proposer: the process of a peer seems to have ended. A wrong report is safe.</summary>
+/// <summary>Host to proposer and learner: the process of a peer seems to have ended. A wrong report is safe.</summary>
 public sealed record PeerDown(MemberId Peer) : Message;
 
 // Messages between the facade of any member and the leader.

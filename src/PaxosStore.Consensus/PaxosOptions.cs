@@ -12,6 +12,12 @@ public sealed record PaxosOptions
     /// </summary>
     public TimeSpan ElectionTimeout { get; init; } = TimeSpan.FromMilliseconds(600);
 
+    /// <summary>
+    /// Time for which a learner waits for a silent peer that it has asked for data. It matches the silence after which
+    /// the host closes a connection, so that the reply can't come any more.
+    /// </summary>
+    public TimeSpan SilenceLimit { get; init; } = TimeSpan.FromSeconds(6);
+
     /// <summary>Maximum number of slots in flight.</summary>
     public int PipelineWindow { get; init; } = 64;
 

@@ -248,6 +248,14 @@ internal static partial class Log
     [LoggerMessage(66, LogLevel.Warning, "a connection to the peer port could not be accepted: {Reason}")]
     public static partial void NotAccepted(this ILogger log, string reason);
 
+    [LoggerMessage(
+        68,
+        LogLevel.Warning,
+        "a message from peer={Peer} failed its checksum; the member has discarded it and closed the connection. If "
+            + "this recurs, check the network cards, switches and proxies between the two hosts"
+    )]
+    public static partial void FrameDamaged(this ILogger log, string peer);
+
     [LoggerMessage(67, LogLevel.Warning, "closed the connection of a peer that sent a malformed message: {Reason}")]
     public static partial void MalformedPeerMessage(this ILogger log, string reason);
 }

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Cluster.Tests;
 
@@ -15,7 +16,19 @@ internal static class RawAttack
     public static byte[] Preface { get; } = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8.ToArray();
 
     /// <summary>The first bytes that a member sends to another.</summary>
-    public static byte[] PeerPreface { get; } = "PaxosStore/1attacker"u8.ToArray();
+    public static byte[] PeerPreface { get; } =
+    [
+        .. "PaxosStore/1"u8,
+        .. CreatePeerHeader(8, Crc32C.Compute("PaxosStore/1attacker"u8)),
+        .. "attacker"u8,
+    ];
+
+    /// <summary>Returns a valid header of a frame between members.</summary>
+    public static byte[] CreatePeerHeader(int length, uint payloadChecksum = 0)
+    {
+        byte[] words = [.. BitConverter.GetBytes(length), .. BitConverter.GetBytes(payloadChecksum)];
+        return [.. words, .. BitConverter.GetBytes(Crc32C.Compute(words))];
+    }
 
     /// <summary>Sends random bytes after an optional valid prefix.</summary>
     public static async Task GarbageAsync(int port, Random random, int connections, byte[] prefix)

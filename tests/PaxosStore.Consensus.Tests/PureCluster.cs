@@ -173,6 +173,7 @@ internal sealed class PureCluster
                 .ToList()
                 .ForEach(read.Add);
             _messages.Enqueue((host.Id, read.Complete()!.Value));
+            _messages.Enqueue((host.Id, new Outgoing(host.Id, Role.Acceptor, new PeerServed(read.Peer))));
         }
     }
 }

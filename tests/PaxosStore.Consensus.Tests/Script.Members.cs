@@ -52,6 +52,7 @@ internal sealed partial class Script
                     ? new SnapshotPiece(snapshot, 2, request.Index, default, default)
                     : new SnapshotGone(request.Slot);
             _waiting.Add((host.Id, new Outgoing(to, Role.Learner, answer)));
+            _waiting.Add((host.Id, new Outgoing(host.Id, Role.Acceptor, new PeerServed(to))));
         }
 
         if (ready.PieceToStore is not { } piece)
@@ -114,6 +115,8 @@ internal sealed partial class Script
             SnapshotRequest m => $"SnapshotRequest above {m.Above} piece {m.Index}",
             SnapshotPiece m => $"SnapshotPiece {m.Index + 1}/{m.Count} of {m.Base.Through}",
             SnapshotGone m => $"SnapshotGone {m.Slot}",
+            PieceRequested m => $"PieceRequested by n{m.Peer} piece {m.Request.Index}",
+            PeerServed m => $"PeerServed n{m.Peer}",
             PeerAhead m => $"PeerAhead n{m.Peer} {m.Chosen}",
             NotMember m => $"NotMember v{m.Version}",
             TakeOver m => $"TakeOver {m.Ballot}",

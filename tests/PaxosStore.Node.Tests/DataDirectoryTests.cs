@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging.Abstractions;
+using PaxosStore.Node.Disk.Journal;
 using PaxosStore.Node.Disk.Storage;
 using PaxosStore.Testing.Processes;
 
@@ -38,6 +39,58 @@ public sealed class DataDirectoryTests : IDisposable
 
         Assert.Empty(directory.FindMissingFiles());
         Assert.Throws<MemberStartupException>(() => DataDirectory.Open(_path));
+    }
+
+    [SkippableTheory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_replaced_lock_means_a_replaced_directory_only_together_with_the_identity(bool hasNewIdentity)
+    {
+        Skip.If(OperatingSystem.IsWindows(), "Windows replaces no open file");
+        using var directory = DataDirectory.Open(_path);
+        directory.Claim();
+        Replace(DataDirectory.IdentityName);
+        directory.ReadIdentity();
+
+        Replace(DataFileNames.Lock);
+        if (hasNewIdentity)
+        {
+            Replace(DataDirectory.IdentityName);
+        }
+
+        Assert.Equal(hasNewIdentity, directory.IsReplaced());
+        var secondMember = Record.Exception(() => DataDirectory.Open(_path).Dispose());
+        Assert.Equal(hasNewIdentity, secondMember is null);
+
+        void Replace(string name)
+        {
+            File.WriteAllText(directory.PathOf("new"), "");
+            File.Move(directory.PathOf("new"), directory.PathOf(name), overwrite: true);
+        }
+    }
+
+    [SkippableTheory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_scanner_that_locks_the_spare_file_of_the_journal_stops_no_write(bool isRenewing)
+    {
+        Skip.If(OperatingSystem.IsWindows(), "Windows deletes no locked file");
+        var disk = new SegmentDirectory(_path);
+        using var log = SegmentLog.Open(disk, fileBytes: 4096);
+        log.Append(1, new byte[2500]);
+        log.Append(2, new byte[2500]);
+        log.Truncate(through: 1);
+        using var scanner = File.Open(Path.Combine(_path, "spare"), FileMode.Open, FileAccess.Read, FileShare.None);
+        if (isRenewing)
+        {
+            log.Renew();
+        }
+
+        log.Append(3, new byte[2500]);
+
+        var records = new List<long>();
+        SegmentLog.Read(disk, (number, _) => records.Add(number), deletedThrough: 1);
+        Assert.Equal([2, 3], records);
     }
 
     [SkippableTheory]

@@ -96,8 +96,8 @@ public sealed class FrozenTextTests
     }
 
     [Theory]
-    [InlineData("PaxosStore/?", "", "0700000000000000")]
-    [InlineData("PaxosStore/G", "0000", "0000")]
+    [InlineData("PaxosStore/?", "00000000514337CA7863A8AC", "080000008EB771765A64413B0700000000000000")]
+    [InlineData("PaxosStore/G", "00000000934F7631C3D614CA", "00000000000000008AB2288C")]
     public void A_preface_keeps_its_text_and_its_answer(string preface, string rest, string answer)
     {
         byte[] sent = [.. Encoding.ASCII.GetBytes(preface), .. Convert.FromHexString(rest)];

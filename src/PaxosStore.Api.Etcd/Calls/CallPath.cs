@@ -152,13 +152,13 @@ internal sealed class CallPath(
     }
 
     /// <summary>Checks that this member can serve the call, and that the caller passes the method's rule.</summary>
-    private ValueTask AuthenticateAsync(EtcdMethod method, IMessage? request, ServerCallContext call)
+    private async ValueTask AuthenticateAsync(EtcdMethod method, IMessage? request, ServerCallContext call)
     {
         // A health report without names skips all checks, because an operator needs it most when the member can serve
         // nothing else. It reveals no more than /metrics does.
         if (request is Paxosstorepb.HealthRequest { WithNames: false })
         {
-            return default;
+            return;
         }
 
         var isRefusedByLearners = method.IsUnary
@@ -169,18 +169,39 @@ internal sealed class CallPath(
             throw EtcdErrors.NotForLearner(call.IsClientAtLeast36() ?? options.Value.IsAtLeast36);
         }
 
-        // Let a sign-in wait for a starting member even if it requires a leader. etcd's Go client copies that flag from
-        // a watch to the sign-in for the watch, and gives up the watch if the sign-in fails.
-        var isEarlySignIn = request is AuthenticateRequest && !store.HasState;
-        if (call.RequiresLeader() && (!store.HasState || store.Status.LeaderId == 0) && !isEarlySignIn)
+        if (call.RequiresLeader())
         {
-            throw EtcdErrors.NoLeader;
+            await RequireLeaderAsync(method, request, call);
         }
 
         // As in etcd, the health service needs no credentials and no state.
-        return request is Grpc.Health.V1.HealthCheckRequest
-            ? default
-            : authenticator.OpenStore(call, isLong: !method.IsUnary || method.IsLockOrElection).AdmitAsync(method.Rule);
+        if (request is not Grpc.Health.V1.HealthCheckRequest)
+        {
+            var isLong = !method.IsUnary || method.IsLockOrElection;
+            await authenticator.OpenStore(call, isLong).AdmitAsync(method.Rule);
+        }
+    }
+
+    /// <summary>During an election, a new stream begins like one that was open, and a unary call waits.</summary>
+    private async ValueTask RequireLeaderAsync(EtcdMethod method, IMessage? request, ServerCallContext call)
+    {
+        if (!store.HasState)
+        {
+            // Let a sign-in wait for a starting member. etcd's Go client copies the flag from a watch to the sign-in
+            // for the watch, and gives up the watch if the sign-in fails.
+            if (request is not AuthenticateRequest)
+            {
+                throw EtcdErrors.NoLeader;
+            }
+        }
+        else if (
+            method.IsUnary
+                ? !await outages.WaitForLeaderAsync(call.CancellationToken)
+                : outages.LeaderLost.IsCancellationRequested
+        )
+        {
+            throw EtcdErrors.NoLeader;
+        }
     }
 
     private RpcException Translate(Exception exception, EtcdMethod method, ServerCallContext call)

@@ -123,18 +123,11 @@ internal sealed class KeyQueue(CallerStore store)
     }
 
     /// <summary>Removes the entry from its queue, unless another call has claimed it.</summary>
-    internal async ValueTask LeaveAsync(QueueEntry entry)
+    internal Task LeaveAsync(QueueEntry entry, TimeProvider time)
     {
         var key = KeyRange.SingleKey(entry.Key);
         var isUnclaimed = new Comparison(key, CompareTarget.Mod, CompareResult.Equal, entry.Created, default);
-        try
-        {
-            await store.UndoAsync(new WriteCommand(new TxnOp([isUnclaimed], [new DeleteRangeOp(key)], [])));
-        }
-        catch (KvException)
-        {
-            // The key is deleted when its lease expires.
-        }
+        return store.UndoAsync(new WriteCommand(new TxnOp([isUnclaimed], [new DeleteRangeOp(key)], [])), time);
     }
 
     /// <summary>

@@ -30,7 +30,7 @@ internal sealed class QueueCall(
 
     /// <summary>Joins the queue, and waits until the entry is first. Returns null if the entry was deleted.</summary>
     /// <param name="lease">The client's lease, or 0 to grant a new lease.</param>
-    /// <param name="time">The clock for the renewals of a new lease.</param>
+    /// <param name="time">The clock for the renewals of a new lease, and for the clean-up.</param>
     internal async Task<QueueHead?> AcquireAsync(long lease, TimeProvider time)
     {
         await using var session = await QueueLease.OpenAsync(caller, lease, time, cancellation);
@@ -53,7 +53,7 @@ internal sealed class QueueCall(
         {
             if (head is null)
             {
-                await CleanUpAsync(session);
+                await CleanUpAsync(session, time);
             }
         }
     }
@@ -76,15 +76,15 @@ internal sealed class QueueCall(
         return isSettled || await _queue.TryClaimAsync(entry, wanted, cancellation) ? new QueueHead(entry, view) : null;
     }
 
-    private async Task CleanUpAsync(QueueLease session)
+    private async Task CleanUpAsync(QueueLease session, TimeProvider time)
     {
         // An existing entry belongs to another call with the same lease.
         if (_entry is { IsNew: true })
         {
-            await _queue.LeaveAsync(_entry);
+            await _queue.LeaveAsync(_entry, time);
         }
 
-        await session.RevokeIfOwnedAsync();
+        await session.RevokeIfOwnedAsync(time);
     }
 }
 

@@ -53,22 +53,8 @@ internal sealed class QueueLease : IAsyncDisposable
     }
 
     /// <summary>Revokes the lease if it was granted for this call.</summary>
-    internal async ValueTask RevokeIfOwnedAsync()
-    {
-        if (_done is null)
-        {
-            return;
-        }
-
-        try
-        {
-            await _store.UndoAsync(new LeaseRevokeCommand(Id));
-        }
-        catch (KvException)
-        {
-            // The lease will expire anyway.
-        }
-    }
+    internal Task RevokeIfOwnedAsync(TimeProvider time) =>
+        _done is null ? Task.CompletedTask : _store.UndoAsync(new LeaseRevokeCommand(Id), time);
 
     /// <summary>Stops renewing the lease.</summary>
     public async ValueTask DisposeAsync()

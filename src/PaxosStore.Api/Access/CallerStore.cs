@@ -185,8 +185,9 @@ internal sealed class CallerStore(
     /// <summary>
     /// Executes a cleanup command with the member's identity, because the caller may have lost its permissions.
     /// </summary>
-    internal ValueTask<KvResult> UndoAsync(KvCommand command) =>
-        store.ExecuteAsync(command with { Caller = Caller.Member, Origin = Client }, CancellationToken.None);
+    /// <inheritdoc cref="Undo.RunAsync" path="/remarks"/>
+    internal Task UndoAsync(KvCommand command, TimeProvider time) =>
+        Undo.RunAsync(store, command with { Caller = Caller.Member, Origin = Client }, time);
 
     /// <summary>Executes a command with the member's identity, for a client whose proof the API has checked.</summary>
     /// <exception cref="KvException"><see cref="IKvStore.ExecuteAsync"/> failed.</exception>

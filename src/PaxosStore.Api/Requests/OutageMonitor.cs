@@ -8,9 +8,17 @@ namespace PaxosStore.Api.Common;
 
 /// <summary>
 /// Sends the clients of all APIs away while the member has an <see cref="IKvStore.Outage"/>: it refuses their requests,
-/// and ends their streams and connections. It also ends the streams that require a leader when the cluster has none.
+/// and ends their streams and connections. It also decides when a member has "no leader".
 /// </summary>
-/// <remarks>All streams share one timer. Each uses the cancellation tokens that were current when it began.</remarks>
+/// <remarks>
+/// New calls and running streams share that decision, which outlasts an ordinary election. If new calls failed sooner:
+/// <list type="number">
+/// <item>The leader crashes, and the other members notice that within milliseconds.</item>
+/// <item>kube-apiserver reopens its watches at one of them, and gets "no leader".</item>
+/// <item>etcd's Go client takes that as final, so kube-apiserver's caches drop all their watchers.</item>
+/// </list>
+/// All streams share one timer. Each uses the cancellation tokens that were current when it began.
+/// </remarks>
 internal sealed class OutageMonitor : IDisposable
 {
     private const double MaxPeriodMs = 300;
@@ -27,12 +35,16 @@ internal sealed class OutageMonitor : IDisposable
     // dials, so that operators still get the status.
     private static readonly TimeSpan ConnectionHold = TimeSpan.FromSeconds(1);
 
+    private static readonly TimeSpan ElectionPollInterval = TimeSpan.FromMilliseconds(10);
+
+    private readonly Lock _gate = new();
     private readonly IKvStore _store;
     private readonly TimeProvider _time;
     private readonly TimeSpan _leaderLossGrace;
     private readonly ITimer _timer;
     private CancellationTokenSource _leaderLost = new();
     private CancellationTokenSource _outOfService = new();
+    private Task _electionPoll = Task.CompletedTask;
     private long _hadLeaderAt;
     private long _servedAt;
 
@@ -46,8 +58,11 @@ internal sealed class OutageMonitor : IDisposable
         _timer = time.CreateTimer(_ => Check(), null, period, period);
     }
 
-    /// <summary>Gets a token that is cancelled when this member has had no leader for the grace period.</summary>
-    internal CancellationToken LeaderLost => Volatile.Read(ref _leaderLost).Token;
+    /// <summary>
+    /// Gets a token that is cancelled when this member is partitioned, or has had no leader for the grace period. It is
+    /// already cancelled while that lasts.
+    /// </summary>
+    internal CancellationToken LeaderLost => CheckLeader();
 
     /// <summary>Gets a token that is cancelled when this member is next seen to be out of service.</summary>
     internal CancellationToken OutOfService => Volatile.Read(ref _outOfService).Token;
@@ -80,6 +95,26 @@ internal sealed class OutageMonitor : IDisposable
         }
     }
 
+    /// <summary>
+    /// Holds a request during an election. If the request began and no leader came, its outcome would be unknown, and
+    /// its client could not repeat it at another member.
+    /// </summary>
+    /// <returns>False after <see cref="LeaderLost"/>.</returns>
+    internal async ValueTask<bool> WaitForLeaderAsync(CancellationToken cancellation)
+    {
+        while (_store.Status.LeaderId == 0 && _store.Outage is Outage.None or Outage.Partitioned)
+        {
+            if (LeaderLost.IsCancellationRequested)
+            {
+                return false;
+            }
+
+            await PollElectionAsync().WaitAsync(cancellation);
+        }
+
+        return true;
+    }
+
     /// <summary>Waits while a client that has just reconnected repeats its call at another member.</summary>
     internal Task HoldConnectionAsync(CancellationToken cancellation) =>
         Task.Delay(ConnectionHold, _time, cancellation);
@@ -89,11 +124,14 @@ internal sealed class OutageMonitor : IDisposable
         _timer.Dispose();
 
         // A stream may still ask for its tokens, which a disposed source would refuse.
-        Interlocked.Exchange(ref _leaderLost, new()).Dispose();
+        lock (_gate)
+        {
+            _leaderLost.Dispose();
+            _leaderLost = new();
+        }
+
         Interlocked.Exchange(ref _outOfService, new()).Dispose();
     }
-
-    private static void Cancel(ref CancellationTokenSource source) => Interlocked.Exchange(ref source, new()).Cancel();
 
     /// <summary>A client behind a load balancer reaches another member only with a new connection.</summary>
     private void CloseAfterReply(HttpContext http)
@@ -108,26 +146,54 @@ internal sealed class OutageMonitor : IDisposable
     private void Check()
     {
         var outage = _store.Outage;
-        var now = _time.GetTimestamp();
-
-        // etcd's Go client gives up a watch that ends with "no leader", so use that error only where etcd would.
-        if (outage is Outage.Lagging or Outage.Repairing || _store.Status.LeaderId != 0)
-        {
-            _hadLeaderAt = now;
-        }
-        else if (outage == Outage.Partitioned || _time.GetElapsedTime(_hadLeaderAt, now) >= _leaderLossGrace)
-        {
-            _hadLeaderAt = now;
-            Cancel(ref _leaderLost);
-        }
-
+        CheckLeader();
         if (outage == Outage.None)
         {
-            Volatile.Write(ref _servedAt, now);
+            Volatile.Write(ref _servedAt, _time.GetTimestamp());
         }
         else
         {
-            Cancel(ref _outOfService);
+            Interlocked.Exchange(ref _outOfService, new()).Cancel();
+        }
+    }
+
+    private CancellationToken CheckLeader()
+    {
+        // etcd's Go client gives up a watch that ends with "no leader", so use that error only where etcd would.
+        var outage = _store.Outage;
+        var hasLeader = outage is Outage.Lagging or Outage.Repairing || _store.Status.LeaderId != 0;
+        var now = _time.GetTimestamp();
+        lock (_gate)
+        {
+            if (hasLeader)
+            {
+                _hadLeaderAt = now;
+                _leaderLost = _leaderLost.IsCancellationRequested ? new() : _leaderLost;
+            }
+            else if (outage == Outage.Partitioned || _time.GetElapsedTime(_hadLeaderAt, now) >= _leaderLossGrace)
+            {
+                // The streams end on the thread pool, and not under this lock.
+                _ = _leaderLost.CancelAsync();
+            }
+
+            return _leaderLost.Token;
+        }
+    }
+
+    /// <summary>Returns one wait for all held requests, so that their number does not multiply the polling.</summary>
+    private Task PollElectionAsync()
+    {
+        lock (_gate)
+        {
+            return _electionPoll = _electionPoll.IsCompleted ? PollAsync() : _electionPoll;
+        }
+
+        async Task PollAsync()
+        {
+            do
+            {
+                await Task.Delay(ElectionPollInterval, _time).ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+            } while (_store.Outage == Outage.None && _store.Status.LeaderId == 0 && !LeaderLost.IsCancellationRequested);
         }
     }
 }

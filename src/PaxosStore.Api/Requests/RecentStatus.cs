@@ -22,16 +22,10 @@ internal sealed class RecentStatus(IKvStore store, TimeProvider time)
                 return cached.Status;
             }
 
-            return Refresh();
+            var fresh = new Sample(store.Status, time.GetTimestamp());
+            Volatile.Write(ref _last, fresh);
+            return fresh.Status;
         }
-    }
-
-    /// <summary>Refreshes and returns the status. Use it when a stale value could have lasting effects.</summary>
-    internal StoreStatus Refresh()
-    {
-        var fresh = new Sample(store.Status, time.GetTimestamp());
-        Volatile.Write(ref _last, fresh);
-        return fresh.Status;
     }
 
     private sealed record Sample(StoreStatus Status, long At);

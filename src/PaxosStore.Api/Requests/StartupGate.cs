@@ -6,7 +6,8 @@ namespace PaxosStore.Api.Common;
 /// <summary>
 /// Holds requests until a forming or starting member has its state. Some clients treat an early error as final, for
 /// example when they sign in again to resume a watch. Each held request is a pending read of the store, which bounds
-/// their number, and the memory account bounds their memory.
+/// their number, and the memory account bounds their memory. A member that starts in a partition holds no request,
+/// because its clients can be served elsewhere.
 /// </summary>
 internal sealed class StartupGate(IKvStore store, TimeProvider time)
 {
@@ -16,7 +17,9 @@ internal sealed class StartupGate(IKvStore store, TimeProvider time)
     internal bool IsOpen => store.HasState;
 
     /// <summary>Waits until the member has its state.</summary>
-    /// <exception cref="KvException">The limit has passed, too many requests wait, or the member stops.</exception>
+    /// <exception cref="KvException">
+    /// The limit has passed, too many requests wait, or the member is out of service or stops.
+    /// </exception>
     internal ValueTask PassAsync(TimeSpan limit, CancellationToken cancellation) =>
         store.HasState ? ValueTask.CompletedTask : HoldAsync(limit, cancellation);
 
@@ -31,7 +34,7 @@ internal sealed class StartupGate(IKvStore store, TimeProvider time)
                 cancellation.ThrowIfCancellationRequested();
                 await store.ReadAsync(ReadConsistency.Serializable, cancellation);
             }
-            catch (KvException e) when (e.Code == KvErrorCode.Timeout)
+            catch (KvException e) when (e.Code is KvErrorCode.Timeout or KvErrorCode.OutOfService)
             {
                 // A connection that got its answer now would receive a third of its client's calls, and fail them.
             }
@@ -44,6 +47,11 @@ internal sealed class StartupGate(IKvStore store, TimeProvider time)
         using var end = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellation);
         while (!store.HasState)
         {
+            if (store.Outage != Outage.None)
+            {
+                throw new KvException(KvErrorCode.OutOfService);
+            }
+
             var hadLeader = store.Status.LeaderId != 0;
             try
             {

@@ -11,6 +11,7 @@ public sealed class AcceptorDriver : RoleDriver
     private readonly JournalQueue _queue;
     private readonly JournalTruncation _truncation;
     private readonly JournalIndex _index;
+    private readonly DiskReads _reads;
     private readonly List<Outgoing> _releasedMessages = [];
 
     internal AcceptorDriver(
@@ -30,6 +31,7 @@ public sealed class AcceptorDriver : RoleDriver
         _queue = new JournalQueue(rules);
         _truncation = journal.Truncation;
         _index = journal.Index;
+        _reads = new DiskReads(options);
     }
 
     /// <summary>Gets the role that promises and votes.</summary>
@@ -104,9 +106,27 @@ public sealed class AcceptorDriver : RoleDriver
 
     private protected override void OnMessage(MemberId from, Message message, Instant now)
     {
+        switch (message)
+        {
+            case SnapshotRequest m:
+                _reads.Begin(from, now.Elapsed);
+                Output.MessagesToSend = [new Outgoing(Self, Role.Learner, new PieceRequested(from, m))];
+                return;
+            case PeerServed m:
+                _reads.End(m.Peer, now.Elapsed);
+                return;
+            case Ping { ReplyTo: Role.Learner } when _reads.IsReadingFor(from, now.Elapsed):
+                return;
+        }
+
         if (!IsDiskBehind || !Acceptor.ShouldDropWhileDiskIsBehind(from, message))
         {
             Persist(Acceptor.Step(from, message, now.Elapsed));
+        }
+
+        if (Output.EntriesToServe is not null)
+        {
+            _reads.Begin(from, now.Elapsed);
         }
     }
 

@@ -94,9 +94,9 @@ public sealed class LearnerDriver : RoleDriver
 
     private protected override void OnMessage(MemberId from, Message message, Instant now)
     {
-        if (message is SnapshotRequest request)
+        if (message is PieceRequested(var peer, var request))
         {
-            Output.PieceToServe = (from, request);
+            Output.PieceToServe = (peer, request);
             return;
         }
 

@@ -8,13 +8,12 @@ namespace PaxosStore.Consensus;
 /// </summary>
 public sealed class JournalRead
 {
-    private readonly MemberId _peer;
     private readonly Value?[] _values;
     private long _nextWrite;
 
     internal JournalRead(MemberId peer, Slot first, int count, Slot chosen, long firstWrite, long lastWrite)
     {
-        _peer = peer;
+        Peer = peer;
         First = first;
         Chosen = chosen;
         _values = new Value?[count];
@@ -22,6 +21,9 @@ public sealed class JournalRead
         FirstWrite = firstWrite;
         LastWrite = lastWrite;
     }
+
+    /// <summary>Gets the member that has asked.</summary>
+    public MemberId Peer { get; }
 
     /// <summary>Gets the first slot that the peer needs.</summary>
     public Slot First { get; }
@@ -67,11 +69,11 @@ public sealed class JournalRead
     /// </summary>
     public Outgoing? Complete() =>
         _nextWrite > LastWrite && _values.All(value => value is not null)
-            ? new Outgoing(_peer, Role.Learner, new Entries(First, ImmutableArray.Create<Value>(_values!), Chosen))
+            ? new Outgoing(Peer, Role.Learner, new Entries(First, ImmutableArray.Create<Value>(_values!), Chosen))
             : null;
 
     /// <summary>Returns the reply for values that can't be read. It makes the peer fetch a snapshot instead.</summary>
-    public Outgoing Fail() => new(_peer, Role.Learner, new Truncated(First, Chosen));
+    public Outgoing Fail() => new(Peer, Role.Learner, new Truncated(First, Chosen));
 
     private void Take(Slot slot, Value value)
     {

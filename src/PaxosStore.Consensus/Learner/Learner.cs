@@ -15,6 +15,7 @@ public sealed class Learner
     private readonly long _memberSince;
     private readonly Effects _effects = new();
     private readonly SnapshotFetch _snapshotFetch;
+    private readonly FetchSources _sources;
 
     // _configurations includes all delivered changes. _activeConfigurations holds those that govern the slots after
     // _lastDeliveredSlot.
@@ -47,9 +48,7 @@ public sealed class Learner
     private Slot _fetchThrough;
     private TimeSpan _behindSince;
     private PendingReply? _fetch;
-
-    // The member to fetch from.
-    private MemberId _source;
+    private bool _isCatchingUp;
     private bool _isRereading;
     private bool _needsSnapshot;
 
@@ -77,6 +76,7 @@ public sealed class Learner
         _memberSince = memberSince;
         _rules = rules;
         _snapshotFetch = new SnapshotFetch(options);
+        _sources = new FetchSources(self, options);
         _configurations = new ConfigurationHistory(start.Configurations);
         _lastDeliveredSlot = start.Through;
         _clock = start.Clock;
@@ -105,11 +105,29 @@ public sealed class Learner
     /// <summary>Gets the slot beyond which a snapshot must reach, so that the learner installs it.</summary>
     public Slot SnapshotAbove => _needsSnapshot ? _lastDeliveredSlot.Previous : _lastDeliveredSlot;
 
+    /// <summary>
+    /// Gets the members to fetch from. A non-voting member may be slow, dead or corrupt without raising an alarm, so
+    /// the learner does not rely on one. The contact is among them, because all known voters may have been removed.
+    /// </summary>
+    private ImmutableArray<MemberId> Peers
+    {
+        get
+        {
+            var voters = _activeConfigurations.Voters();
+            return (_contact is { } contact && !voters.Contains(contact) ? voters.Add(contact) : voters).Remove(_self);
+        }
+    }
+
     /// <summary>Handles one input and returns all its effects.</summary>
     /// <exception cref="InvariantViolationException">The member must stop.</exception>
     public Effects Step(MemberId from, Message message, TimeSpan now)
     {
         BeginStep();
+        if (message is Pong or Entries or Truncated or SnapshotPiece or SnapshotGone)
+        {
+            _sources.OnAnswer(from, now);
+        }
+
         switch (message)
         {
             case LocallyAccepted m:
@@ -133,8 +151,11 @@ public sealed class Learner
                 OnChosenUpTo(from, m, now);
                 break;
             case Pong m:
-                _fetch?.OnPong(from, m, now);
-                _snapshotFetch.OnPong(from, m, now);
+                _fetch?.OnPong(from, m);
+                _snapshotFetch.OnPong(from, m);
+                break;
+            case PeerDown m:
+                _sources.Suspect(m.Peer);
                 break;
             case Entries m when !_needsSnapshot:
                 OnEntries(from, m, now);
@@ -145,7 +166,7 @@ public sealed class Learner
                 {
                     FetchThrough(m.Base, from);
                     _fetch = null;
-                    _snapshotFetch.Begin(from, _lastDeliveredSlot, now, _effects);
+                    BeginSnapshot(from, _lastDeliveredSlot, now);
                 }
 
                 break;
@@ -153,7 +174,7 @@ public sealed class Learner
                 _snapshotFetch.OnPiece(from, m, now, _effects);
                 break;
             case PeerAhead m:
-                OnPolled(m.Peer, m.Chosen);
+                OnPolled(m.Peer, m.Chosen, now);
                 break;
             case SnapshotGone m:
                 OnSnapshotGone(from, m.Slot, now);
@@ -172,9 +193,9 @@ public sealed class Learner
     public Effects Tick(TimeSpan now)
     {
         BeginStep();
-        if (_snapshotFetch.Tick(now, _effects))
+        if (_snapshotFetch.Tick(_sources, now, _effects))
         {
-            ChangeSource();
+            _sources.Leave(now);
         }
 
         if (_isLeaving)
@@ -187,12 +208,17 @@ public sealed class Learner
             PollPeers(now);
         }
 
-        if (_fetch?.HasFailed(now) == true)
+        if (_fetch is not null && (_fetch.IsLost || _sources.IsSilent(_fetch.Peer, now)))
         {
             _fetch = null;
-            ChangeSource();
+            _sources.Leave(now);
             _isRereading = true;
             RereadLocalVotes();
+        }
+
+        if (_isCatchingUp || _needsSnapshot)
+        {
+            _sources.Ping(Peers, now, _effects);
         }
 
         _fetch?.Tick(now, _effects);
@@ -244,7 +270,6 @@ public sealed class Learner
     {
         _needsSnapshot = true;
         _fetch = null;
-        ChangeSource();
     }
 
     /// <summary>Cancels the snapshot transfer. The learner then fetches the missing slots again.</summary>
@@ -299,11 +324,11 @@ public sealed class Learner
         }
 
         var poll = new Fetch(_lastDeliveredSlot.Next, Count: 0);
-        _effects.SendTo(WithContact(_activeConfigurations.Voters()), Role.Acceptor, poll);
+        _effects.SendTo(Peers, Role.Acceptor, poll);
     }
 
     /// <summary>Notes how far a peer has come. It may be the only live member, and unknown here.</summary>
-    private void OnPolled(MemberId peer, Slot chosen)
+    private void OnPolled(MemberId peer, Slot chosen, TimeSpan now)
     {
         if (chosen > _lastDeliveredSlot && !_activeConfigurations.Voters().Contains(peer))
         {
@@ -311,7 +336,12 @@ public sealed class Learner
         }
 
         _highestChosenSlot = Slot.Max(_highestChosenSlot, chosen);
-        FetchThrough(chosen, peer);
+
+        // A poll overtakes the values that are on their way from the leader. The leader's own watermark follows them.
+        if (!_sources.HasLeader(now))
+        {
+            FetchThrough(chosen, peer);
+        }
     }
 
     /// <summary>Tries the next peer after a pause, because no peer may have a usable snapshot yet.</summary>
@@ -320,7 +350,7 @@ public sealed class Learner
         if (_snapshotFetch.OnGone(from, slot))
         {
             _behindSince = now;
-            ChangeSource();
+            _sources.Leave(now);
         }
     }
 
@@ -363,6 +393,8 @@ public sealed class Learner
             _fetch = null;
             _behindSince = now;
             _isRereading = false;
+            _isCatchingUp = _snapshotFetch.IsInProgress;
+            _sources.OnCaughtUp();
             return;
         }
 
@@ -423,6 +455,7 @@ public sealed class Learner
     {
         _contact = m.Ballot.Member;
         _polledAt = now;
+        _sources.OnLeader(m.Ballot, now);
         OnWatermark(m.Ballot, m.Chosen);
         if (from == m.Ballot.Member)
         {
@@ -435,7 +468,7 @@ public sealed class Learner
     {
         if (_fetchThrough <= _lastDeliveredSlot && chosen > _lastDeliveredSlot)
         {
-            _source = reporter;
+            _sources.Use(reporter);
         }
 
         _fetchThrough = Slot.Max(_fetchThrough, chosen);
@@ -477,7 +510,7 @@ public sealed class Learner
         // must not: the newest slots may still be on their way from the leader, and would be transferred twice.
         if (m.Values.IsEmpty)
         {
-            OnPolled(from, m.Chosen);
+            OnPolled(from, m.Chosen, now);
         }
 
         var before = _lastDeliveredSlot;
@@ -503,8 +536,14 @@ public sealed class Learner
 
         _fetch = null;
 
-        // Continue with the peer that replied, even if its request had timed out: it is slow, but has the values.
-        _source = from;
+        // Continue with the peer that replied, even if the learner had left it: it is slow, but has the values. During
+        // a snapshot transfer, the source stays the peer that sends the snapshot.
+        if (_snapshotFetch.IsInProgress)
+        {
+            return;
+        }
+
+        _sources.Use(from);
         if (from != _self && _fetchThrough > _lastDeliveredSlot)
         {
             Fetch(now);
@@ -530,22 +569,32 @@ public sealed class Learner
 
     private void Fetch(TimeSpan now)
     {
-        if (_source == _self)
+        _isCatchingUp = true;
+        if (_sources.Find(Peers, now) is { } source)
         {
-            ChangeSource();
+            _fetch = new PendingReply(_options, source, now);
+            _effects.Send(source, Role.Acceptor, new Fetch(_lastDeliveredSlot.Next, CountMissing()));
         }
-
-        _fetch = new PendingReply(_options, _source, now + _options.HeartbeatInterval);
-        _effects.Send(_source, Role.Acceptor, new Fetch(_lastDeliveredSlot.Next, CountMissing()));
     }
 
     /// <summary>Pauses between two attempts, because the peers may have to write the snapshot first.</summary>
     private void FetchSnapshot(TimeSpan now)
     {
-        if (!_snapshotFetch.IsInProgress && now - _behindSince >= _options.HeartbeatInterval)
+        var isDue = !_snapshotFetch.IsInProgress && now - _behindSince >= _options.HeartbeatInterval;
+        if (isDue && _sources.Find(Peers, now) is { } source)
         {
             _behindSince = now;
-            _snapshotFetch.Begin(_source, SnapshotAbove, now, _effects);
+            BeginSnapshot(source, SnapshotAbove, now);
+        }
+    }
+
+    private void BeginSnapshot(MemberId source, Slot above, TimeSpan now)
+    {
+        if (!_snapshotFetch.IsInProgress)
+        {
+            _isCatchingUp = true;
+            _sources.Use(source);
+            _snapshotFetch.Begin(source, above, now, _effects);
         }
     }
 
@@ -566,18 +615,4 @@ public sealed class Learner
 
         return max;
     }
-
-    /// <summary>
-    /// Moves on to the next voter. A non-voting member may be slow, dead or corrupt without raising an alarm, so the
-    /// learner does not rely on one. Only a sole voter asks itself.
-    /// </summary>
-    private void ChangeSource()
-    {
-        var peers = WithContact(_activeConfigurations.Voters());
-        _source = peers.IsEmpty ? _self : peers[(peers.IndexOf(_source) + 1) % peers.Length];
-    }
-
-    /// <summary>Returns the other members and the contact, because all known members may have been removed.</summary>
-    private ImmutableArray<MemberId> WithContact(ImmutableArray<MemberId> members) =>
-        (_contact is { } contact && !members.Contains(contact) ? members.Add(contact) : members).Remove(_self);
 }

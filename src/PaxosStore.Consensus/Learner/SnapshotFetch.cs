@@ -4,11 +4,10 @@ namespace PaxosStore.Consensus;
 /// Fetches a snapshot. A window of requests keeps the link busy while the host stores one piece at a time, in order.
 /// Peers take their snapshots at different slots, so lost pieces are first requested again from the same peer. If that
 /// brings no progress or the peer is silent, the transfer moves to the next peer, and resumes only if that one has the
-/// same snapshot. The time that a peer gets to read a piece doubles with each move, so that slow disks can serve too.
+/// same snapshot.
 /// </summary>
 internal sealed class SnapshotFetch(PaxosOptions options)
 {
-    private const int MaxTimeoutFactor = 16;
     private const int MaxWindowPieces = 16;
     private const int MaxRetries = 2;
 
@@ -24,7 +23,6 @@ internal sealed class SnapshotFetch(PaxosOptions options)
     private int _next;
     private int _retriesLeft;
     private PendingReply? _request;
-    private TimeSpan _maxWait = options.ElectionTimeout;
 
     // The piece that the host is writing to disk, or null. Reset leaves it set, so that the first piece of the next
     // transfer does not reach the host while that write is still running.
@@ -102,17 +100,17 @@ internal sealed class SnapshotFetch(PaxosOptions options)
         return true;
     }
 
-    public void OnPong(MemberId from, Pong m, TimeSpan now) => _request?.OnPong(from, m, now);
+    public void OnPong(MemberId from, Pong m) => _request?.OnPong(from, m);
 
     /// <summary>Watches the open requests. Returns true if the transfer needs another peer.</summary>
-    public bool Tick(TimeSpan now, Effects effects)
+    public bool Tick(FetchSources sources, TimeSpan now, Effects effects)
     {
         if (_request is null || _storing is not null)
         {
             return false;
         }
 
-        if (!_request.HasFailed(now))
+        if (!_request.IsLost && !sources.IsSilent(_from, now))
         {
             _request.Tick(now, effects);
             return false;
@@ -129,16 +127,11 @@ internal sealed class SnapshotFetch(PaxosOptions options)
         // Keep the pieces, so that a peer with the same snapshot can resume the transfer.
         IsInProgress = false;
         _request = null;
-        _maxWait = Min(_maxWait * 2, options.ElectionTimeout * MaxTimeoutFactor);
         return true;
     }
 
-    /// <summary>Ends the transfer and resets the timeout after a snapshot is installed.</summary>
-    public void OnInstalled()
-    {
-        End();
-        _maxWait = options.ElectionTimeout;
-    }
+    /// <summary>Ends the transfer after a snapshot is installed.</summary>
+    public void OnInstalled() => End();
 
     /// <summary>Ends the transfer because the host can't use the pieces.</summary>
     public void Abandon()
@@ -149,8 +142,6 @@ internal sealed class SnapshotFetch(PaxosOptions options)
 
     private static bool IsSameSnapshot(SnapshotPiece a, SnapshotPiece b) =>
         a.Base.Through == b.Base.Through && a.Count == b.Count && a.Digest.Span.SequenceEqual(b.Digest.Span);
-
-    private static TimeSpan Min(TimeSpan a, TimeSpan b) => a < b ? a : b;
 
     private void End()
     {
@@ -169,7 +160,7 @@ internal sealed class SnapshotFetch(PaxosOptions options)
         _request = null;
     }
 
-    /// <summary>Hands the next piece to the host, fills the window and restarts the peer's timeout.</summary>
+    /// <summary>Hands the next piece to the host, fills the window and waits for the requested pieces.</summary>
     private void Advance(TimeSpan now, Effects effects)
     {
         if (_storing is null && _received.TryGetValue(_next, out _storing))
@@ -183,10 +174,10 @@ internal sealed class SnapshotFetch(PaxosOptions options)
             if (!_received.ContainsKey(index) && _requested.Add(index))
             {
                 var request = new SnapshotRequest(_above, _first?.Base.Through ?? Slot.Zero, index);
-                effects.Send(_from, Role.Learner, request);
+                effects.Send(_from, Role.Acceptor, request);
             }
         }
 
-        _request = _requested.Count > 0 ? new PendingReply(options, _from, now + _maxWait) : null;
+        _request = _requested.Count > 0 ? new PendingReply(options, _from, now) : null;
     }
 }

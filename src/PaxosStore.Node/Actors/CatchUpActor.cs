@@ -32,6 +32,9 @@ internal sealed class CatchUpActor(IActorRef journal, string persistenceId, Rout
                 _read = m;
                 journal.Tell(new ReplayMessages(m.FirstWrite, m.LastWrite, long.MaxValue, persistenceId, Self));
                 break;
+            case ServeEntries m:
+                routes.OnPeerServed(m.Read.Peer);
+                break;
             case ReplayedMessage { Persistent: { Payload: JournalBatch batch } write }:
                 _read?.Add(new JournalWrite(write.SequenceNr, batch.Records));
                 break;
@@ -55,6 +58,7 @@ internal sealed class CatchUpActor(IActorRef journal, string persistenceId, Rout
         }
 
         routes.Send((failure is null ? read.Complete() : null) ?? FallBackToSnapshot(read), Role.Acceptor);
+        routes.OnPeerServed(read.Peer);
         _read = null;
         _damage = null;
     }

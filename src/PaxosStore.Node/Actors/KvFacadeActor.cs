@@ -56,6 +56,9 @@ internal sealed class KvFacadeActor(
             case PeerDown(var peer):
                 outages.OnPeerDown(peer, now);
                 break;
+            case PeerAbsent(var peer):
+                outages.OnPeerAbsent(peer);
+                break;
             case PeerSilent(var peer):
                 outages.OnPeerSilent(peer);
                 break;

@@ -53,7 +53,11 @@ internal sealed partial class LearnerActor : ISnapshotHost
         );
     }
 
-    void ISnapshotHost.Send(Outgoing message) => routes.Send(message, Role.Learner);
+    void ISnapshotHost.Send(Outgoing message)
+    {
+        routes.Send(message, Role.Learner);
+        routes.OnPeerServed(message.To);
+    }
 
     void ISnapshotHost.TruncateLog(LogBase through) =>
         routes.Send(new Outgoing(disk.Self, Role.Acceptor, new Truncate(through)), Role.Learner);

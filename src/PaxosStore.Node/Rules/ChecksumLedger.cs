@@ -31,15 +31,20 @@ internal sealed class ChecksumLedger(MemberId self, TimeSpan interval)
     private (Slot Slot, TimeSpan At)? _lastReport;
     private bool _hasMatched;
 
+    // Whether this member differs from a voter, and no quorum confirms this member. Suppose that one of three voters is
+    // down, and that the other two differ. Neither can tell which is right, so neither stops. If both served, two
+    // linearizable reads of one key would return different values.
+    private bool _isDisputed;
+
     // The newest membership change, which this member's reports carry. A receiver that lacks the change stops as
     // corrupt (see Evaluate). A non-voting member reports none, so that it can never stop a voter.
     private (long Version, Slot Slot) _change;
 
     /// <summary>
     /// Whether this member may serve linearizable reads and writes: since its start it has matched a quorum of the
-    /// voters or the leader, and it is not corrupt.
+    /// voters or the leader, a quorum confirms it against each voter that differs, and it is not corrupt.
     /// </summary>
-    public bool MayServe => _hasMatched && CorruptSlot is null;
+    public bool MayServe => _hasMatched && !_isDisputed && CorruptSlot is null;
 
     /// <summary>
     /// A slot at which this member differs from so many voters that no quorum can match it, or at which it lacks a
@@ -107,7 +112,7 @@ internal sealed class ChecksumLedger(MemberId self, TimeSpan interval)
         var members = newest.Configuration;
         _change = members.IsVoter(self) ? (members.Version, newest.From - members.Alpha) : default;
         _recovered ??= _last;
-        var isIdle = _hasMatched && _lastReport?.Slot == _last;
+        var isIdle = MayServe && _lastReport?.Slot == _last;
         if (now - _lastReport?.At < interval * (isIdle ? IdleIntervals : 1))
         {
             return;
@@ -118,7 +123,7 @@ internal sealed class ChecksumLedger(MemberId self, TimeSpan interval)
         {
             if (member != self)
             {
-                Send(member, _last, wantsReply: !_hasMatched);
+                Send(member, _last, wantsReply: !MayServe);
             }
         }
     }
@@ -132,6 +137,7 @@ internal sealed class ChecksumLedger(MemberId self, TimeSpan interval)
         }
 
         var differing = 0;
+        _isDisputed = false;
         foreach (var (id, peer) in _peers)
         {
             // The peer has a membership change in a slot where this member has applied something else, so their logs
@@ -142,17 +148,21 @@ internal sealed class ChecksumLedger(MemberId self, TimeSpan interval)
                 CorruptSlot ??= peer.Change.Slot;
             }
 
-            if (peer.DiffersAt is not { } slot)
+            if (peer.DiffersAt is not { } slot || !members.IsVoter(id))
             {
                 continue;
             }
 
-            if (members.IsVoter(id) && ++differing > members.Voters.Length - members.QuorumSize)
+            if (++differing > members.Voters.Length - members.QuorumSize)
             {
                 CorruptSlot ??= slot;
             }
 
-            if (!peer.IsCorrupt && members.IsVoter(id) && QuorumMatches(members, slot))
+            if (!QuorumMatches(members, slot))
+            {
+                _isDisputed = true;
+            }
+            else if (!peer.IsCorrupt)
             {
                 peer.IsCorrupt = true;
                 CorruptPeers.Add(id);

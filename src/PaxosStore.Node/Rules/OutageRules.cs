@@ -31,6 +31,7 @@ internal sealed class OutageRules(MemberFacts member, TimeSpan requestTimeout, I
     private readonly LagMeter _behindBest = new();
     private readonly LagMeter _behindHalf = new();
     private readonly Dictionary<MemberId, TimeSpan> _downAt = [];
+    private readonly HashSet<MemberId> _absentAtStart = [];
     private readonly List<long> _peerSlots = [];
     private TimeSpan _tickedAt;
     private long _applied;
@@ -76,7 +77,23 @@ internal sealed class OutageRules(MemberFacts member, TimeSpan requestTimeout, I
     /// Notes that a peer's address no longer refuses connections, but is silent. The peer may have started again on
     /// the other side of a partition.
     /// </summary>
-    public void OnPeerSilent(MemberId peer) => _downAt.Remove(peer);
+    public void OnPeerSilent(MemberId peer)
+    {
+        _downAt.Remove(peer);
+        _absentAtStart.Remove(peer);
+    }
+
+    /// <summary>
+    /// Notes that no process listens at a peer's address. Only a starting member relies on that, because it has no
+    /// connections whose end it could see.
+    /// </summary>
+    public void OnPeerAbsent(MemberId peer)
+    {
+        if (!member.HasCaughtUp)
+        {
+            _absentAtStart.Add(peer);
+        }
+    }
 
     /// <summary>Judges the member again. Returns true if it has just gone out of service.</summary>
     public bool Tick(TimeSpan now)
@@ -86,14 +103,18 @@ internal sealed class OutageRules(MemberFacts member, TimeSpan requestTimeout, I
         _tickedAt = now;
         var before = Facts.Outage;
 
-        // Requests wait for a starting member, and gRPC's balancers skip it.
-        if (!member.HasCaughtUp)
+        _connectedAt = (member.HasStarted || member.HasCaughtUp) && IsPartitioned(now) ? _connectedAt : _runTime;
+
+        // Requests wait for a starting member while it catches up, and gRPC's balancers skip it.
+        if (member.HasCaughtUp)
         {
-            _connectedAt = _readableAt = _runTime;
-            return false;
+            Observe(now);
+        }
+        else
+        {
+            _readableAt = _runTime;
         }
 
-        Observe(now);
         var outage = Decide();
         if (outage != before || _behindLog.BehindSince != Facts.BehindSince)
         {
@@ -120,7 +141,6 @@ internal sealed class OutageRules(MemberFacts member, TimeSpan requestTimeout, I
         _behindBest.Record(best, applied, _runTime);
         _behindHalf.Record(_peerSlots.Count > 0 ? _peerSlots[(_peerSlots.Count - 1) / 2] : 0, applied, _runTime);
 
-        _connectedAt = IsPartitioned(now) ? _connectedAt : _runTime;
         _readableAt = member.PendingRepairs >= RepairBacklog && _peerSlots.Count > 0 ? _readableAt : _runTime;
     }
 
@@ -184,10 +204,19 @@ internal sealed class OutageRules(MemberFacts member, TimeSpan requestTimeout, I
 
         var mayServe = member.Newest.Voters.Count(voter =>
             FindLivePeer(voter) is { } peer
-            && (peer.FindStatus(now, GracePeriod) is not { } status || ReachesLeader(status))
+            && (peer.FindStatus(now, GracePeriod) is { } status ? ReachesLeader(status) : !StartsLater(voter, now))
         );
         return mayServe >= member.Newest.QuorumSize;
     }
+
+    /// <summary>
+    /// Returns whether this member starts, and a peer has not come as far. The members of a cluster that restarts then
+    /// hold their requests for each other.
+    /// </summary>
+    private bool StartsLater(MemberId id, TimeSpan now) =>
+        !member.HasCaughtUp
+        && member.GetPeer(id) is var peer
+        && (peer.HasStranger(now, GracePeriod) || (peer.HeardAt is null && _absentAtStart.Contains(id)));
 
     /// <summary>Returns null for this member, and for a peer whose process is known to have ended.</summary>
     private PeerFacts? FindLivePeer(MemberId id)

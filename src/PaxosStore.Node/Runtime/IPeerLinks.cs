@@ -13,6 +13,10 @@ internal interface IPeerLinks
     /// <summary>Sends a message, or drops it if the link's queue is full. The protocol detects the loss.</summary>
     void Send(IActorRef target, PeerMessage message);
 
+    /// <summary>Counts and logs a frame that has failed its checksum.</summary>
+    /// <param name="peer">The sender's peer URL, or its host if the frame came before it had named itself.</param>
+    void OnFrameDamaged(string peer);
+
     /// <summary>Reports a process that speaks as a member from another address. It gets no answers.</summary>
     void OnOtherAddress(Member member, string senderUrl);
 }

@@ -25,6 +25,9 @@ internal sealed record ServingChange(bool MayServe) : INoSerializationVerificati
 /// <summary>Tells the facade that a new connection to a peer was neither accepted nor refused.</summary>
 internal sealed record PeerSilent(MemberId Peer) : INoSerializationVerificationNeeded;
 
+/// <summary>Tells the facade that a new connection to a peer was refused, or that its name does not exist.</summary>
+internal sealed record PeerAbsent(MemberId Peer) : INoSerializationVerificationNeeded;
+
 /// <summary>The snapshot or the journal is damaged, so the member must take a new snapshot.</summary>
 internal sealed record SnapshotNeeded : INoSerializationVerificationNeeded;
 

@@ -49,6 +49,10 @@ internal sealed class MemberMetrics
         ProposalsFailed = Counter("etcd_server_proposals_failed_total", "Writes that ended without a decision.");
         PeerBytesSent = Counter("etcd_network_peer_sent_bytes_total", "Bytes sent to other members.");
         PeerBytesReceived = Counter("etcd_network_peer_received_bytes_total", "Bytes received from other members.");
+        DamagedFrames = Counter(
+            "paxosstore_peer_damaged_frames_total",
+            "Frames from other members that failed their checksum."
+        );
         ProposalsPending = _meter.CreateUpDownCounter<long>(
             "etcd_server_proposals_pending",
             description: "Writes that wait on this member."
@@ -67,6 +71,8 @@ internal sealed class MemberMetrics
     public Counter<long> PeerBytesSent { get; }
 
     public Counter<long> PeerBytesReceived { get; }
+
+    public Counter<long> DamagedFrames { get; }
 
     public void RecordJournalWrite(TimeSpan duration)
     {

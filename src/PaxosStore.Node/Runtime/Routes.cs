@@ -156,13 +156,26 @@ internal sealed class Routes(MemberFacts facts, string ownUrl, PaxosTrace trace)
         Deliver(message, Wrap(message.Message));
     }
 
-    /// <summary>Tells the proposer that the process at an address seems to have ended.</summary>
+    /// <summary>Tells the acceptor that one request of a peer no longer waits for the disk.</summary>
+    public void OnPeerServed(MemberId peer) => Send(new Outgoing(Self, Role.Acceptor, new PeerServed(peer)));
+
+    /// <summary>Tells the roles that the process at an address seems to have ended.</summary>
     public void OnPeerDown(Address address)
     {
         foreach (var peer in FindPeersAt(address))
         {
             Send(new Outgoing(Self, Role.Proposer, new PeerDown(peer)));
+            Send(new Outgoing(Self, Role.Learner, new PeerDown(peer)));
             Forward(new PeerDown(peer), Role.Facade);
+        }
+    }
+
+    /// <summary>Tells the facade that no process listens at an address.</summary>
+    public void OnPeerAbsent(Address address)
+    {
+        foreach (var peer in FindPeersAt(address))
+        {
+            Forward(new PeerAbsent(peer), Role.Facade);
         }
     }
 

@@ -29,6 +29,18 @@ public sealed class StartupGateTests : IDisposable
     }
 
     [Fact]
+    public async Task A_member_that_starts_in_a_partition_holds_no_request()
+    {
+        _store.Outage = Outage.Partitioned;
+
+        var error = await Assert.ThrowsAsync<KvException>(() =>
+            new StartupGate(_store, _time).PassAsync(StartupGate.MaxHold, default).AsTask()
+        );
+
+        Assert.Equal(KvErrorCode.OutOfService, error.Code);
+    }
+
+    [Fact]
     public async Task A_request_waits_for_one_whole_timeout_after_the_election()
     {
         _store.Stall = null;

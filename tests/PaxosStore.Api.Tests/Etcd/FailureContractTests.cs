@@ -101,6 +101,44 @@ public sealed class FailureContractTests : IAsyncLifetime
         Assert.Equal([text], status.Errors);
     }
 
+    [Fact]
+    public async Task During_an_election_a_new_watch_begins_and_a_new_write_waits()
+    {
+        await using var api = await ApiHost.StartAsync(common: o => o.LeaderLossGrace = TimeSpan.FromHours(1));
+        api.Store.LeaderId = 0;
+
+        var put = api.Client.Kv.PutAsync(new PutRequest { Key = Bytes("k") }, RequireLeader).ResponseAsync;
+        using var watch = api.Client.Watch.Watch(RequireLeader);
+        await watch.RequestStream.WriteAsync(new() { CreateRequest = new() { Key = Bytes("k") } });
+        Assert.True(await watch.ResponseStream.MoveNext(default));
+        Assert.False(put.IsCompleted);
+
+        api.Store.LeaderId = InMemoryKvStore.Self;
+        await put;
+        Assert.True(await watch.ResponseStream.MoveNext(default));
+        Assert.Single(watch.ResponseStream.Current.Events);
+    }
+
+    [Fact]
+    public async Task A_waiter_at_a_partitioned_member_fails_at_once_and_leaves_the_queue_when_the_member_is_back()
+    {
+        var queue = new RangeOp(new KeyRange("lock/"u8.ToArray(), "lock0"u8.ToArray()));
+        await _api.Client.Lock.LockAsync(new LockRequest { Name = Bytes("lock") });
+        var lease = await _api.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { TTL = 600 });
+        var waiting = _api.Client.Lock.LockAsync(new LockRequest { Name = Bytes("lock"), Lease = lease.ID });
+        await Poll.UntilAsync("the call waits", () => _api.Store.View.Range(queue).Count == 2);
+
+        // The first attempt of the clean-up hangs, and then fails.
+        var partition = _api.Store.Stall = new TaskCompletionSource();
+        _api.Store.Outage = Outage.Partitioned;
+        await Assert.ThrowsAsync<RpcException>(() => waiting.ResponseAsync.WaitAsync(TimeSpan.FromSeconds(30)));
+        _api.Store.Stall = null;
+        _api.Store.Outage = Outage.None;
+        partition.SetException(new KvException(KvErrorCode.Timeout));
+
+        await Poll.UntilAsync("the entry is gone", () => _api.Store.View.Range(queue).Count == 1);
+    }
+
     [Theory]
     [InlineData(Outage.Lagging, false, OutOfService)]
     [InlineData(Outage.Lagging, true, OutOfService)]

@@ -140,6 +140,27 @@ public sealed class SlowLinkTests(ITestOutputHelper output) : IAsyncLifetime
         });
 
     [Fact]
+    public Task A_follower_on_a_thin_link_that_stalls_gets_each_value_about_once() =>
+        _cluster.RunAsync(async () =>
+        {
+            var slow = (_leader + 1) % 3;
+            var link = _links[slow];
+            link.BytesPerSecond = 24 * Megabit;
+            var before = link.RelayedBytes;
+            using var stalls = new Timer(_ => link.Stall(TimeSpan.FromSeconds(0.9)), null, dueTime: 0, period: 2_000);
+            for (var i = 0; i < 120; i++)
+            {
+                await PutAsync(_leader, $"key/{i}", Megabyte / 10);
+            }
+
+            await _cluster.WaitServingAsync(slow, Timeout);
+
+            var carried = (double)(link.RelayedBytes - before) / Megabyte;
+            Measurements.Report(output, $"12 MB for a follower whose link stalls: the link carried {carried:F1} MB");
+            Assert.InRange(carried, 12, 12 * 1.3);
+        });
+
+    [Fact]
     public Task Resets_by_a_proxy_start_no_series_of_elections() =>
         _cluster.RunAsync(async () =>
         {

@@ -127,6 +127,34 @@ public class BlackboxTests(ITestOutputHelper output)
         );
     }
 
+    [SkippableFact]
+    public async Task Damaged_bytes_in_messages_greetings_and_snapshots_change_no_state()
+    {
+        Skip.If(Target.UnderTest.IsEtcd, "etcd has no checksums on its links");
+        var plan = new RunPlan
+        {
+            Seed = 1,
+            Nodes = 3,
+            Flags = ["--snapshot-count", "50"],
+            Before = 2,
+            After = 1,
+            Faulty = 60,
+
+            // The wiped member greets the others, and needs a snapshot.
+            Faults =
+            [
+                new PlannedFault(0, "damage", "all", 15, Amount: 300),
+                new PlannedFault(0.5, "wipe", "follower", 0.1),
+            ],
+        };
+
+        var outcome = await RunAsync(plan, "damaged bytes");
+
+        Assert.All((string[])[LinkDamage.Messages, LinkDamage.Greetings, LinkDamage.Snapshots], evidence =>
+            Assert.True(outcome.Faults.GetValueOrDefault(evidence) > 0, evidence)
+        );
+    }
+
     /// <summary><c>scripts/campaign.sh akka</c> also has faults that last until a node is downed.</summary>
     [SkippableFact]
     public async Task The_facade_actors_of_an_Akka_cluster_are_linearizable_and_confirm_one_owner_of_a_key()

@@ -5,6 +5,7 @@ public class LearnerCatchUpTests
 {
     private const int Heartbeat = 100;
     private const int Timeout = 600;
+    private const int SilenceLimit = 6_000;
     private static readonly MemberId N1 = new(1);
     private static readonly MemberId N2 = new(2);
     private static readonly MemberId N3 = new(3);
@@ -24,6 +25,25 @@ public class LearnerCatchUpTests
         _learner.Step(from, message, TimeSpan.FromMilliseconds(ms));
 
     private Effects Tick(int ms) => _learner.Tick(TimeSpan.FromMilliseconds(ms));
+
+    /// <summary>Ticks in each heartbeat interval, while only some peers answer. Returns the fetches from peers.</summary>
+    private List<(int Ms, MemberId To)> Run(int from, int through, params MemberId[] answering)
+    {
+        var fetches = new List<(int Ms, MemberId To)>();
+        for (var ms = from; ms <= through; ms += Heartbeat)
+        {
+            var sent = Tick(ms).ImmediateMessages.ToList();
+            foreach (var ping in sent.Where(o => o.Message is Ping { IsOrdered: false }).ToList())
+            {
+                var pong = new Pong(TimeSpan.FromMilliseconds(ms), Role.Learner, IsOrdered: false);
+                sent.AddRange(answering.Contains(ping.To) ? Step(ping.To, pong, ms).ImmediateMessages : []);
+            }
+
+            fetches.AddRange(sent.Where(o => o.Message is Fetch { Count: > 0 } && o.To != N1).Select(o => (ms, o.To)));
+        }
+
+        return fetches;
+    }
 
     private static (MemberId To, long From)[] Fetches(Effects effects) =>
         [
@@ -86,33 +106,64 @@ public class LearnerCatchUpTests
         Assert.Empty(Fetches(effects));
     }
 
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public void A_learner_asks_another_peer_only_if_the_reply_is_lost_or_the_peer_is_silent(bool isLost)
+    [Fact]
+    public void A_learner_asks_the_next_peer_when_a_pong_shows_that_the_reply_is_lost()
     {
         Step(N2, new ChosenUpTo(Leader, new Slot(3)));
         Assert.Empty(Fetches(Tick((Heartbeat / 2) - 1)));
-        Assert.Equal([(N2, 1L)], Fetches(Tick(Heartbeat / 2)));
-        for (var ms = 200; ms <= 10_000; ms += Heartbeat)
-        {
-            Assert.Empty(Fetches(Tick(ms)));
-            Step(N2, new Pong(TimeSpan.FromMilliseconds(ms), Role.Learner, IsOrdered: isLost && ms == 10_000), ms);
-        }
+        Assert.Equal([(100, N2)], Run(100, 20_000, N2, N3));
 
-        Assert.Equal([(N1, 1L), (N3, 1L)], Fetches(Tick(10_000 + (isLost ? 0 : Timeout))));
+        Step(N2, new Pong(TimeSpan.FromSeconds(20), Role.Learner), 20_000);
+
+        Assert.Equal([(N1, 1L), (N3, 1L)], Fetches(Tick(20_100)));
     }
 
     [Fact]
-    public void A_learner_turns_only_to_voters()
+    public void A_source_that_stalls_is_left_only_after_the_silence_limit()
     {
-        var members = Three.With([.. Three.Members, new(new MemberId(4), MemberKind.ReadReplica)], change: 0);
+        Step(N2, new ChosenUpTo(Leader, new Slot(3)));
+        Assert.Equal([(100, N2)], Run(100, 5_000, N3));
+        Assert.Empty(Run(5_100, 5_100, N2, N3));
+
+        Assert.Equal([(5_200 + SilenceLimit, N3)], Run(5_200, 30_000, N3));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_silent_source_that_is_down_or_deposed_is_left_after_an_election_timeout(bool isDown)
+    {
+        Step(N2, new ChosenUpTo(Leader, new Slot(3)));
+        Assert.Equal([(100, N2)], Run(100, 100));
+
+        Step(isDown ? N1 : N3, isDown ? new PeerDown(N2) : new ChosenUpTo(new Ballot(3, N3), new Slot(3)), 100);
+
+        Assert.Equal([(200 + Timeout, N3)], Run(200, 30_000, N3));
+    }
+
+    [Fact]
+    public void A_learner_turns_only_to_a_voter_that_answers()
+    {
+        var replica = new MemberId(4);
+        var members = Three.With([.. Three.Members, new(replica, MemberKind.ReadReplica)], change: 0);
         _learner = new Learner(N1, LogBase.Initial(members), new PaxosOptions());
         Step(N2, new ChosenUpTo(Leader, new Slot(3)));
 
-        var asked = Enumerable.Range(1, 100).SelectMany(tick => Fetches(Tick(tick * Heartbeat)));
+        Assert.Equal([(100, N2)], Run(100, 30_000, replica));
+        Assert.Equal([(30_100, N2)], Run(30_100, 60_000, replica, N2));
+    }
 
-        Assert.Equal([N1, N2, N3], asked.Select(fetch => fetch.To).Distinct().Order());
+    [Fact]
+    public void A_poll_starts_no_fetch_while_the_values_may_be_on_their_way_from_the_leader()
+    {
+        Step(N1, new ChosenUpTo(Leader, new Slot(9)));
+        Step(N1, new PeerAhead(N3, new Slot(9)), 100);
+        Step(N3, new Entries(new Slot(1), [], new Slot(9)), 100);
+        Assert.Empty(Run(200, SilenceLimit, N2, N3));
+
+        Step(N1, new PeerAhead(N3, new Slot(9)), SilenceLimit);
+
+        Assert.Equal([(SilenceLimit + 100, N3)], Run(SilenceLimit + 100, SilenceLimit + 100));
     }
 
     [Fact]

@@ -11,6 +11,7 @@ public class SnapshotFetchTests
 
     // The window holds three pieces.
     private readonly SnapshotFetch _fetch = new(new PaxosOptions { PipelineBytes = 6 });
+    private readonly FetchSources _sources = new(new MemberId(1), new PaxosOptions());
     private readonly Effects _effects = new();
 
     public SnapshotFetchTests()
@@ -44,7 +45,7 @@ public class SnapshotFetchTests
         Assert.Null(Store());
 
         // All pieces are here, so a further delay is not the peer's fault.
-        Assert.False(_fetch.Tick(Ms(10_000), _effects));
+        Assert.False(_fetch.Tick(_sources, Ms(10_000), _effects));
         Assert.True(_fetch.IsInProgress);
     }
 
@@ -84,8 +85,8 @@ public class SnapshotFetchTests
         {
             Store();
             TakeIndexes();
-            _fetch.OnPong(Peer, new Pong(Ms(600), Role.Learner), Ms(600));
-            Assert.False(_fetch.Tick(Ms(700), _effects));
+            _fetch.OnPong(Peer, new Pong(Ms(600), Role.Learner));
+            Assert.False(_fetch.Tick(_sources, Ms(700), _effects));
             Assert.Contains(index, TakeIndexes());
             Assert.Equal(index, Receive(Piece(index)));
         }
@@ -97,41 +98,46 @@ public class SnapshotFetchTests
         Receive(Piece(0));
         Store();
         Receive(Piece(2));
-        Assert.False(_fetch.Tick(Ms(1199), _effects));
-        Assert.True(_fetch.Tick(Ms(1200), _effects));
+        _sources.Ping([Peer], Ms(0), _effects);
+        Assert.False(_fetch.Tick(_sources, Ms(5_999), _effects));
+        Assert.True(_fetch.Tick(_sources, Ms(6_000), _effects));
         Assert.False(_fetch.IsInProgress);
 
-        _fetch.Begin(Other, Above, Ms(1210), _effects);
+        _fetch.Begin(Other, Above, Ms(6_010), _effects);
 
         Assert.Equal([1, 3], TakeRequests(Other).Select(request => request.Index));
         Assert.Equal(1, Receive(Piece(1), Other));
     }
 
     [Fact]
-    public void The_timeout_grows_with_each_abandoned_peer_until_a_snapshot_is_installed()
+    public void The_silence_limit_grows_with_each_abandoned_peer_until_the_learner_has_caught_up()
     {
         var now = Ms(0);
-        foreach (var maxWait in new[] { 1, 2, 4, 8, 16, 16 })
+        foreach (var seconds in new[] { 6, 12, 24, 24 })
         {
+            _sources.OnAnswer(Peer, now);
+            _sources.Use(Peer);
             _fetch.Begin(Peer, Above, now, _effects);
-            Assert.False(_fetch.Tick(now + Ms((600 * (maxWait + 1)) - 1), _effects));
-            now += Ms(600 * (maxWait + 1));
-            Assert.True(_fetch.Tick(now, _effects));
+            _sources.Ping([Peer], now, _effects);
+            now += TimeSpan.FromSeconds(seconds);
+            Assert.False(_fetch.Tick(_sources, now - Ms(1), _effects));
+            Assert.True(_fetch.Tick(_sources, now, _effects));
+            _sources.Leave(now);
         }
 
-        _fetch.OnInstalled();
-        _fetch.Begin(Peer, new Slot(10), now, _effects);
-        Assert.True(_fetch.Tick(now + Ms(1200), _effects));
+        _sources.OnCaughtUp();
+        Assert.True(_sources.IsSilent(Peer, now - TimeSpan.FromSeconds(18)));
     }
 
     [Fact]
-    public void The_peer_timeout_does_not_apply_to_storing()
+    public void A_silent_peer_is_left_only_between_two_stored_pieces()
     {
         Receive(Piece(0));
-        Assert.False(_fetch.Tick(Ms(5_000), _effects));
+        _sources.Ping([Peer], Ms(0), _effects);
+        Assert.False(_fetch.Tick(_sources, Ms(10_000), _effects));
 
-        _fetch.OnPieceStored(Ms(5_000), _effects);
-        Assert.False(_fetch.Tick(Ms(5_100), _effects));
+        _fetch.OnPieceStored(Ms(10_000), _effects);
+        Assert.True(_fetch.Tick(_sources, Ms(10_100), _effects));
     }
 
     [Fact]

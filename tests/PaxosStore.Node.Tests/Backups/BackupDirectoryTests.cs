@@ -57,14 +57,18 @@ public sealed class BackupDirectoryTests : IDisposable
     }
 
     [Fact]
-    public void The_latest_backup_stays_after_the_clock_went_back()
+    public void Backups_with_a_future_date_push_out_no_current_ones()
     {
-        Open().Write(_backup, 7, Noon.AddYears(1), default);
-        var latest = Open().Write(_backup, 7, Noon, default);
+        Open().Write(_backup, 7, Noon.AddYears(10), default);
+        var newestFuture = Open().Write(_backup, 7, Noon.AddYears(11), default);
+        var previous = Open().Write(_backup, 7, Noon, default);
+        var latest = Open().Write(_backup, 7, Noon.AddHours(1), default);
 
-        Open().Prune(latest, keep: 1);
+        Open().Prune(latest, keep: 3);
+        Assert.Equal([newestFuture, latest, previous], Open().List());
 
-        Assert.Equal([latest], Open().List());
+        Open().Prune(latest, keep: 2);
+        Assert.Equal([latest, previous], Open().List());
     }
 
     [Fact]

@@ -110,6 +110,21 @@ public sealed class ChecksumLedgerTests
         Assert.All(_members.Values, m => Assert.True(m is { MayServe: false, CorruptSlot: null, CorruptPeers: [] }));
     }
 
+    [Fact]
+    public void Two_voters_that_begin_to_differ_serve_nothing_until_the_third_confirms_one()
+    {
+        Start("a", "a");
+        Exchange();
+        Apply(1, "b");
+        Apply(2, "X");
+        Exchange();
+        Assert.All(_members.Values, m => Assert.True(m is { MayServe: false, CorruptSlot: null }));
+
+        Start("ab");
+        Exchange();
+        Assert.Equal((true, false, true), (this[1].MayServe, this[2].MayServe, this[3].MayServe));
+    }
+
     [Theory]
     [InlineData("a", "b")]
     [InlineData("a", "b", "c")]

@@ -155,6 +155,37 @@ public class OutageRulesTests
     }
 
     [Fact]
+    public void A_member_that_starts_among_silent_peers_is_partitioned_until_it_has_a_leader()
+    {
+        Restart();
+        Assert.Equal(Outage.None, Run(seconds: 1.5));
+        Assert.Equal(Outage.Partitioned, Run(seconds: 1));
+
+        // Its requests wait while it catches up.
+        _writers.Leadership.Publish(new LeaderFacts(new MemberId(2)));
+        Hear([2, 3], applied: 100);
+        Assert.Equal(Outage.None, Run(seconds: 60));
+    }
+
+    [Fact]
+    public void A_starting_member_waits_for_peers_that_do_not_listen_yet_or_replay_their_journals()
+    {
+        Restart();
+        _rules.OnPeerAbsent(new MemberId(3));
+        Assert.Equal(Outage.None, Run(seconds: 60));
+
+        _rules.OnPeerSilent(new MemberId(3));
+        for (var second = 0; second < 5; second++)
+        {
+            var replaying = PeerFacts.None.OnStranger(new MemberStatus { Name = "peer", Version = "" }, _now);
+            _writers.Peers.Publish(_facts.Peers.SetItem(new(3), replaying));
+            Assert.Equal(Outage.None, Run(seconds: 1));
+        }
+
+        Assert.Equal(Outage.Partitioned, Run(seconds: 4));
+    }
+
+    [Fact]
     public void Many_damaged_values_are_an_outage_and_a_few_are_not()
     {
         _writers.PendingRepairs.Publish(5000);
@@ -162,6 +193,14 @@ public class OutageRulesTests
 
         _writers.PendingRepairs.Publish(5);
         Assert.Equal(Outage.None, Run(seconds: 2.5));
+    }
+
+    private void Restart()
+    {
+        _writers.HasStarted.Publish(true);
+        _writers.HasCaughtUp.Publish(false);
+        _writers.Leadership.Publish(new LeaderFacts());
+        _writers.Peers.Publish(_facts.Peers.Clear());
     }
 
     private void Hear(ulong[] peers, long applied, ulong leader = 2, int repairs = 0)

@@ -13,6 +13,7 @@ internal sealed class LoadChecker(Plan plan)
 
     // The arrival time of each value sent, by receiver. A promise's entries count for each sender.
     private readonly Dictionary<(int To, int PromisedBy, Ballot Ballot, Slot Slot), long> _arrivals = [];
+    private readonly Dictionary<(int To, Slot Snapshot, int Index), long> _pieceArrivals = [];
     private Ballot _ballot;
     private int _elections;
     private long _lastWriteAt;
@@ -41,8 +42,13 @@ internal sealed class LoadChecker(Plan plan)
             case Entries m when !ExpectsElection && now > LoadPlans.FaultAt:
                 RecordValues(to, _ballot, m.First, m.Values.Length, arrival, now);
                 break;
-            case SnapshotPiece { Index: 0 }:
-                _snapshotBeganAt = now;
+            case SnapshotPiece m:
+                _snapshotBeganAt = m.Index == 0 ? now : _snapshotBeganAt;
+                if (plan.Load == Load.StallingFollower)
+                {
+                    RecordPiece(to, m, arrival, now);
+                }
+
                 break;
             case Promise m:
                 foreach (var entry in m.Entries)
@@ -57,7 +63,7 @@ internal sealed class LoadChecker(Plan plan)
     public void OnInstalled(int node, int bytes, long now)
     {
         var share = bytes * 1e6 / (now - _snapshotBeganAt) / plan.Bandwidths![node];
-        if (share < MinSnapshotShare)
+        if (share < MinSnapshotShare && plan.Load != Load.StallingFollower)
         {
             throw new ViolationException("slow catch-up", $"the snapshot for n{node + 1} used {share:P0} of the link");
         }
@@ -95,6 +101,17 @@ internal sealed class LoadChecker(Plan plan)
         {
             throw new ViolationException("needless election", $"{_elections} new leaders although none failed");
         }
+    }
+
+    private void RecordPiece(int to, SnapshotPiece piece, long arrival, long now)
+    {
+        var key = (to, piece.Base.Through, piece.Index);
+        if (_pieceArrivals.GetValueOrDefault(key) > now)
+        {
+            throw new ViolationException("resent in transit", $"piece {piece.Index} is still on its way to n{to + 1}");
+        }
+
+        _pieceArrivals[key] = arrival;
     }
 
     private void RecordValues(int to, Ballot ballot, Slot first, int count, long arrival, long now)

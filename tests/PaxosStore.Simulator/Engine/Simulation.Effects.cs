@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using PaxosStore.Consensus;
 using PaxosStore.Node.Rules;
+using PaxosStore.Simulator.Files;
 using static PaxosStore.Simulator.FullSystem.HistoryChecker;
 
 namespace PaxosStore.Simulator;
@@ -63,10 +64,10 @@ internal sealed partial class Simulation
             Storage.DeleteWrites(node, work.DeleteThroughWrite);
         }
 
-        if (effects.EntriesToServe is { } read && node.Journal.Serve(read) is { } entries)
+        if (effects.EntriesToServe is { } read)
         {
             Counters.JournalReads++;
-            Send(node, Role.Acceptor, entries);
+            SendAfterRead(node, Role.Acceptor, read.Peer, node.Journal.Serve(read));
         }
 
         if (effects.IsOutdated)
@@ -156,7 +157,35 @@ internal sealed partial class Simulation
         }
 
         node.State.Serving(request);
-        Send(node, Role.Learner, new Outgoing(to, Role.Learner, Storage.ReadSnapshotChunk(node, request)));
+        SendAfterRead(node, Role.Learner, to, new Outgoing(to, Role.Learner, Storage.ReadSnapshotChunk(node, request)));
+    }
+
+    /// <summary>Sends a reply that comes from the disk, if there is one, and reports the end of the read.</summary>
+    private void SendAfterRead(SimMember node, Role role, MemberId peer, Outgoing? reply)
+    {
+        if (Defects.Flow == FlowDefect.PongsOvertakeReads)
+        {
+            SendLocally(node, role, Role.Acceptor, new PeerServed(peer));
+        }
+
+        if (_plan.ServeDelay == 0 || End.HasBegun)
+        {
+            Finish();
+            return;
+        }
+
+        var work = new FileWork(Finish);
+        After(_plan.ServeDelay, new Event(EventKind.FileWork, node.Index, Incarnation: node.Incarnation, Message: work));
+
+        void Finish()
+        {
+            if (reply is { } message)
+            {
+                Send(node, role, message);
+            }
+
+            SendLocally(node, role, Role.Acceptor, new PeerServed(peer));
+        }
     }
 
     private void Receive(SimMember node, SnapshotPiece piece)
@@ -417,7 +446,7 @@ internal sealed partial class Simulation
         }
     }
 
-    /// <summary>Tells a node's proposer that the process of a peer has ended, as its transport does.</summary>
+    /// <summary>Tells a node's roles that the process of a peer has ended, as its transport does.</summary>
     private void ReportDown(SimMember node, MemberId peer, long delay)
     {
         Message report =
@@ -425,6 +454,10 @@ internal sealed partial class Simulation
         After(
             delay,
             new Event(EventKind.Deliver, node.Index, node.Index, Role.Proposer, node.Incarnation, Message: report)
+        );
+        After(
+            delay,
+            new Event(EventKind.Deliver, node.Index, node.Index, Role.Learner, node.Incarnation, 0, new PeerDown(peer))
         );
     }
 

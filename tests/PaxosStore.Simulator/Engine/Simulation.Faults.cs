@@ -88,6 +88,9 @@ internal sealed partial class Simulation
             case FaultKind.SlowFollower:
                 Network.DivideBandwidth((target + 1) % _plan.Voters, fault.Divisor);
                 break;
+            case FaultKind.StallFollower:
+                Network.Stall((target + 1) % _plan.Voters, _now + fault.For);
+                break;
             case FaultKind.DiskStall:
                 Counters.DiskFaults++;
                 node.DiskSlowUntil = _now + fault.For;

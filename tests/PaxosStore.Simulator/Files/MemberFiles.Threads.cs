@@ -87,6 +87,12 @@ internal sealed partial class MemberFiles : ISnapshotHost, IHistoryHost
         }
     }
 
+    void ISnapshotHost.Send(Outgoing message)
+    {
+        Send(message);
+        Send(new Outgoing(_node.Id, Role.Acceptor, new PeerServed(message.To)));
+    }
+
     void ISnapshotHost.TruncateLog(LogBase through) =>
         Send(new Outgoing(_node.Id, Role.Acceptor, new Truncate(through)));
 

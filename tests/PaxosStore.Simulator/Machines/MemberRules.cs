@@ -38,8 +38,13 @@ internal sealed class MemberRules<TFacts>
         _plan = plan;
         _defects = defects;
         _roleFacts = roleFacts;
-        var hasWindow = defects.Flow != FlowDefect.NoWindow;
-        var options = hasWindow ? plan.Options : plan.Options with { PipelineBytes = int.MaxValue };
+        var options = defects.Flow switch
+        {
+            FlowDefect.NoWindow => plan.Options with { PipelineBytes = int.MaxValue },
+            FlowDefect.LeavesStalledSource => plan.Options with { SilenceLimit = plan.Options.ElectionTimeout },
+            FlowDefect.WaitsForSilentSource => plan.Options with { SilenceLimit = TimeSpan.FromDays(1) },
+            _ => plan.Options,
+        };
         Roles = new RecoveredRoles(start, options, roleFacts.For, defects.Rules);
         Facts = createFacts(Roles);
         Proposer = new ProposerRules(Roles.ProposerDriver, Facts, NullLogger.Instance);

@@ -12,6 +12,7 @@ internal sealed class Network(Plan plan, Counters counters)
     private readonly long[] _slow = plan.Delays?.ToArray() ?? new long[plan.Nodes];
     private readonly long[]? _bandwidths = plan.Bandwidths?.ToArray();
     private readonly Link?[,] _links = new Link[plan.Nodes, plan.Nodes];
+    private readonly long[] _stalledUntil = new long[plan.Nodes];
     private bool _faultsStopped;
 
     public bool HasBandwidth => _bandwidths is not null;
@@ -72,6 +73,9 @@ internal sealed class Network(Plan plan, Counters counters)
 
     public void Slow(int node, long by) => _slow[node] += by;
 
+    /// <summary>Holds a node's new messages, in both directions, until a time. Only for links with a bandwidth.</summary>
+    public void Stall(int node, long until) => _stalledUntil[node] = until;
+
     public void DivideBandwidth(int node, int divisor) => _bandwidths![node] /= divisor;
 
     /// <summary>Ends the connections of a node, with the messages that wait for them.</summary>
@@ -87,6 +91,7 @@ internal sealed class Network(Plan plan, Counters counters)
     public (long Arrival, long QueuedBytes) Transmit(int from, int to, bool isOrdered, int bytes, long delay, long now)
     {
         var link = _links[from, to] ??= new Link();
+        delay += Math.Max(0, Math.Max(_stalledUntil[from], _stalledUntil[to]) - now);
         var arrival = isOrdered
             ? link.SendOrdered(now, delay, bytes, Math.Min(_bandwidths![from], _bandwidths[to]))
             : link.SendUnordered(now, delay);

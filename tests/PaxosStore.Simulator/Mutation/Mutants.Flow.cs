@@ -13,6 +13,9 @@ internal enum FlowDefect
     NeverHandsOver,
     FalseAlarmSkipsProbe,
     PiecesWaitForTick,
+    LeavesStalledSource,
+    WaitsForSilentSource,
+    PongsOvertakeReads,
 }
 
 /// <summary>Mutants of flow control and elections.</summary>
@@ -29,6 +32,21 @@ internal sealed partial record Mutant
                 "fetches-in-transit",
                 "a learner fetches values that are in transit",
                 FlowDefect.WatermarksOvertakeData
+            ),
+            CreateFlowMutant(
+                "leaves-stalled-source",
+                "a learner asks the next peer after one election timeout of silence",
+                FlowDefect.LeavesStalledSource
+            ),
+            CreateFlowMutant(
+                "waits-for-silent-source",
+                "a learner never leaves a source that hangs",
+                FlowDefect.WaitsForSilentSource
+            ),
+            CreateFlowMutant(
+                "pongs-overtake-reads",
+                "a slow read of the source's disk counts as a lost reply",
+                FlowDefect.PongsOvertakeReads
             ),
             CreateFlowMutant("heartbeats-behind-data", "heartbeats wait behind data", FlowDefect.HeartbeatsWaitForData),
             CreateFlowMutant("no-window", "the leader queues everything for a slow follower", FlowDefect.NoWindow),

@@ -71,6 +71,9 @@ internal enum FaultKind
     /// <summary>The bandwidth of the next node after the leader is divided by <see cref="Fault.Divisor"/>.</summary>
     SlowFollower,
 
+    /// <summary>The links of the next node after the leader hold all messages back, and lose none.</summary>
+    StallFollower,
+
     /// <summary>All nodes lose power, and the nodes in <see cref="Fault.Group"/> tear a write.</summary>
     TornWrites,
 

@@ -22,6 +22,9 @@ internal enum Load
 
     /// <summary>A follower returns and needs a snapshot just as the other one dies.</summary>
     CatchUp,
+
+    /// <summary>A follower's links become thin, and stall again and again. The disks of its peers may be slow.</summary>
+    StallingFollower,
 }
 
 /// <summary>Generates runs with large values on lossless links, where a transfer may outlast any timeout.</summary>
@@ -36,7 +39,7 @@ internal static class LoadPlans
 
     public static Plan Draw(SplitMix r)
     {
-        var load = (Load)(1 + r.Below(5));
+        var load = (Load)(1 + r.Below(6));
         var voters = load == Load.CatchUp ? 3 : Plan.Pick(r, 3, 3, 5);
         var transferTime = load is Load.Steady or Load.LeaderDies
             ? ElectionTimeout * Plan.Pick(r, 1, 4, 12) / 4
@@ -67,7 +70,13 @@ internal static class LoadPlans
                 LogMemoryBytes = 8 * ValueBytes,
             },
             Bandwidths = [.. Enumerable.Repeat(bandwidth, voters)],
-            SnapshotEvery = load == Load.CatchUp ? 30 : 0,
+            SnapshotEvery = load switch
+            {
+                Load.CatchUp => 30,
+                Load.StallingFollower => Plan.Pick(r, 0, 100),
+                _ => 0,
+            },
+            ServeDelay = load == Load.StallingFollower ? Plan.Pick(r, 0, 2 * ElectionTimeout) : 0,
             SnapshotPadding = 60 * ValueBytes,
             PieceBytes = ValueBytes,
             Faults = [.. DrawFaults(r, load, voters, transferTime, end)],
@@ -88,6 +97,15 @@ internal static class LoadPlans
                 break;
             case Load.SlowFollower:
                 yield return new Fault(FaultKind.SlowFollower) { At = FaultAt, Divisor = Plan.Pick(r, 5, 40) };
+                break;
+            case Load.StallingFollower:
+                yield return new Fault(FaultKind.SlowFollower) { At = FaultAt, Divisor = Plan.Pick(r, 5, 40) };
+                for (var at = FaultAt + ElectionTimeout; at < end; at += 7 * ElectionTimeout)
+                {
+                    var duration = ElectionTimeout + r.Below(4 * (int)ElectionTimeout);
+                    yield return new Fault(FaultKind.StallFollower) { At = at, For = duration };
+                }
+
                 break;
             case Load.LeaderDies:
                 var stall = 6 * transferTime;

@@ -97,7 +97,7 @@ internal sealed record Plan
     /// </summary>
     public bool Rivals { get; init; }
 
-    /// <summary>Gets the limits of the protocol. Its two timeouts are always those of the simulator.</summary>
+    /// <summary>Gets the limits of the protocol. Its timeouts are always those of the simulator.</summary>
     public PaxosOptions Options
     {
         get;
@@ -131,6 +131,9 @@ internal sealed record Plan
     public long DelayMean { get; init; } = 500;
 
     public long DiskMean { get; init; } = 300;
+
+    /// <summary>Gets the time in which a node without files reads entries or a piece of a snapshot for a peer.</summary>
+    public long ServeDelay { get; init; }
 
     /// <summary>Gets the delay that each node's network adds, or null for none.</summary>
     public long[]? Delays { get; init; }
@@ -211,5 +214,6 @@ internal sealed record Plan
         {
             HeartbeatInterval = TimeSpan.FromMicroseconds(Heartbeat),
             ElectionTimeout = TimeSpan.FromMicroseconds(ElectionTimeout),
+            SilenceLimit = TimeSpan.FromMicroseconds(10 * ElectionTimeout),
         };
 }

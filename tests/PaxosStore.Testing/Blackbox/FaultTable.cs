@@ -27,6 +27,7 @@ internal static class FaultTable
         ["delay"] = (LinkFaults.DelayAsync, Always),
         ["reset"] = (LinkFaults.ResetAsync, Always),
         ["bandwidth"] = (LinkFaults.ThrottleAsync, Always),
+        ["damage"] = (LinkFaults.DamageAsync, Always),
         ["packet-loss"] = (LinkFaults.LosePacketsAsync, () => FaultTools.Sandbox),
         ["disk-error"] = (DiskFaults.FailAsync, () => FaultTools.Strace),
         ["disk-no-space"] = (DiskFaults.FailAsync, () => FaultTools.Strace),

@@ -9,7 +9,7 @@ namespace PaxosStore.Testing.Blackbox;
 
 /// <summary>
 /// Verifies the final state after the load stops: all leases expire, all watchers and members reach the same revision,
-/// and each member's state matches the log.
+/// each member's state matches the log, and no member was found to be corrupt.
 /// </summary>
 internal sealed class FinalStateChecker(
     FaultContext context,
@@ -65,6 +65,12 @@ internal sealed class FinalStateChecker(
         findings.AddRange(logRecorder.Conflicts.Select(c => $"watch: {c}"));
         var restore = findRestore();
         await CompareMembersAsync(revision, restore);
+        var alarms = await client.Maintenance.AlarmAsync(new(), deadline: MemberClient.Within(CallTimeout));
+        findings.AddRange(
+            from alarm in alarms.Alarms
+            where alarm.Alarm == AlarmType.Corrupt
+            select $"state: the alarm CORRUPT is raised for member {alarm.MemberID:x}"
+        );
 
         // Sessions without locks may still expire. That uses revisions, but changes no key.
         await watchers.StopAsync();

@@ -7,6 +7,9 @@ namespace PaxosStore.Testing.Blackbox;
 /// <param name="BytesPerSecond">Bandwidth, or 0 for no limit.</param>
 internal readonly record struct LinkRule(TimeSpan Delay, bool Stalled, bool Refused, int BytesPerSecond)
 {
+    /// <summary>Gets what changes the bytes, or null.</summary>
+    public LinkDamage? Damage { get; init; }
+
     /// <summary>Combines the rules of two faults on one link.</summary>
     public static LinkRule operator +(LinkRule a, LinkRule b) =>
         new(
@@ -16,5 +19,8 @@ internal readonly record struct LinkRule(TimeSpan Delay, bool Stalled, bool Refu
             a.BytesPerSecond == 0 || (b.BytesPerSecond > 0 && b.BytesPerSecond < a.BytesPerSecond)
                 ? b.BytesPerSecond
                 : a.BytesPerSecond
-        );
+        )
+        {
+            Damage = a.Damage ?? b.Damage,
+        };
 }

@@ -7,7 +7,7 @@ namespace PaxosStore.Testing.Blackbox;
 
 /// <summary>
 /// A TCP proxy between the members that applies fault rules to each direction of each link. Connections can break,
-/// stall or slow down, but no data is lost or changed within a connection.
+/// stall, slow down or damage bytes, but no data is lost within a connection.
 /// </summary>
 internal sealed class PeerNetwork : IDisposable
 {
@@ -113,6 +113,7 @@ internal sealed class PeerNetwork : IDisposable
 
         await connection.ConnectAsync("127.0.0.1", port);
         _connections[connection] = (caller, callee);
+        bool? isGreeting = null;
         await connection.RelayAsync(ChunkBytes, MaxChunks, ForwardAsync);
         _connections.TryRemove(connection, out _);
 
@@ -120,6 +121,8 @@ internal sealed class PeerNetwork : IDisposable
         {
             var (from, to) = chunk.IsAnswer ? (callee, caller) : (caller, callee);
             await ApplyRuleAsync(chunk, from, to, connection.Closed);
+            isGreeting ??= LinkDamage.IsGreeting(chunk.Bytes);
+            RuleFor(from, to).Damage?.Apply(chunk.Bytes, isGreeting.Value);
             await connection.SendAsync(chunk);
         }
     }

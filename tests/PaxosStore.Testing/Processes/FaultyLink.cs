@@ -78,6 +78,15 @@ public sealed class FaultyLink : IDisposable
     /// <summary>The bytes relayed so far, in both directions.</summary>
     public long RelayedBytes => Interlocked.Read(ref _relayedBytes);
 
+    /// <summary>Holds all bytes back for a time. It needs a <see cref="BytesPerSecond"/>.</summary>
+    public void Stall(TimeSpan time)
+    {
+        lock (_gate)
+        {
+            _busyUntil = _clock.Elapsed + time;
+        }
+    }
+
     /// <summary>Closes all connections. New ones succeed.</summary>
     public void Reset()
     {

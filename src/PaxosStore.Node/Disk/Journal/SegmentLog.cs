@@ -414,13 +414,24 @@ internal sealed class SegmentLog : IDisposable
     private void Begin(long number, int minBytes)
     {
         _tail?.Dispose();
+        _tail = null;
 
         // A cleanup job may have deleted the spare file, which is the oldest.
-        _tail = _hasSpare && !IsRenewing && _disk.List().Contains(Spare) ? _disk.Open(Spare) : null;
-        if (_tail is null || _tail.Length < minBytes)
+        var hasSpare = _hasSpare && _disk.List().Contains(Spare);
+        try
         {
-            _tail?.Dispose();
-            _tail = _disk.Create(Spare, Math.Max(minBytes, _fileBytes));
+            _tail = hasSpare && !IsRenewing ? _disk.Open(Spare) : null;
+            if (_tail is null || _tail.Length < minBytes)
+            {
+                _tail?.Dispose();
+                _tail = CreateSpare();
+            }
+        }
+        catch (Exception e) when (hasSpare && e is IOException or UnauthorizedAccessException)
+        {
+            // Another program, such as a virus scanner, may have locked the spare file. Its reuse only saves time.
+            _disk.Delete(Spare);
+            _tail = CreateSpare();
         }
 
         Span<byte> start = stackalloc byte[2 * BlockBytes];
@@ -437,5 +448,7 @@ internal sealed class SegmentLog : IDisposable
             _segments.Add(number);
             _needed = [.. _segments];
         }
+
+        ISegment CreateSpare() => _disk.Create(Spare, Math.Max(minBytes, _fileBytes));
     }
 }

@@ -20,7 +20,7 @@ internal interface ISnapshotHost
     /// <param name="then">Runs afterwards on the thread that applies the log. It gets the error, or null.</param>
     void RunInBackground(Action work, Action<Exception?> then);
 
-    /// <summary>Sends a message to a peer. Any thread may call it.</summary>
+    /// <summary>Sends the one reply to a peer's request for a piece. Any thread may call it.</summary>
     void Send(Outgoing message);
 
     /// <summary>Makes the acceptor drop the log that a durable snapshot covers.</summary>

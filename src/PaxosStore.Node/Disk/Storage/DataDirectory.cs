@@ -28,6 +28,10 @@ internal sealed class DataDirectory : IDisposable
     // Some file systems ignore locks.
     private bool _hasWorkingLock;
     private bool _isReplaced;
+
+    // The directory, and the identity file that this process has last read or written.
+    private FileStatus? _claimed;
+    private FileStatus? _identityFile;
     private volatile DirectoryIdentity? _identity;
 
     private DataDirectory(string path)
@@ -100,6 +104,7 @@ internal sealed class DataDirectory : IDisposable
         RefuseRootInForeignDirectory();
         _lock ??= TakeLock(Path, FileMode.CreateNew);
         _hasWorkingLock = IsLocked() == true;
+        _claimed = FileStatus.Of(Path);
     }
 
     /// <summary>Makes the names durable that a start has found. Call it before the member relies on them.</summary>
@@ -155,14 +160,31 @@ internal sealed class DataDirectory : IDisposable
     /// Returns whether the path now leads to another directory with the same file names, such as a copy or a disk that
     /// was mounted over it. The member then no longer writes its identity there.
     /// </summary>
-    /// <remarks>The member has locked its own lock file, so one that it can lock again is another file.</remarks>
+    /// <remarks>
+    /// The member has locked its own lock file, so one that it can lock again is another file. That file is empty, so
+    /// if nothing else has been replaced, the member only locks the new one.
+    /// </remarks>
+    /// <exception cref="IOException">The new lock file can't be locked.</exception>
     public bool IsReplaced()
     {
         lock (_gate)
         {
-            _isReplaced |= _hasWorkingLock && _lock is not null && IsLocked() == false;
+            if (_isReplaced || !_hasWorkingLock || _lock is null || IsLocked() != false)
+            {
+                return _isReplaced;
+            }
+
+            _isReplaced = IsAnother(Path, _claimed) || IsAnother(PathOf(IdentityName), _identityFile);
+            if (!_isReplaced)
+            {
+                RenewLock(FileMode.Open);
+            }
+
             return _isReplaced;
         }
+
+        static bool IsAnother(string path, FileStatus? known) =>
+            known is not { } own || FileStatus.Of(path)?.IsSameFile(own) == false;
     }
 
     /// <summary>Durably records that the files at the path are not those that the member has written.</summary>
@@ -192,9 +214,7 @@ internal sealed class DataDirectory : IDisposable
             // The lock of a deleted file stops nobody. A second member could start here, and write to the same journal.
             if (!Has(DataFileNames.Lock))
             {
-                var taken = Durable.OpenPrivate(PathOf(DataFileNames.Lock), FileMode.CreateNew, FileShare.None);
-                _lock.Dispose();
-                _lock = taken;
+                RenewLock(FileMode.CreateNew);
             }
 
             foreach (var name in FindMissingFiles())
@@ -204,7 +224,7 @@ internal sealed class DataDirectory : IDisposable
 
             if (!Has(IdentityName))
             {
-                Durable.WriteFile(PathOf(IdentityName), IdentityFile.Encode(Identity));
+                StoreIdentity(Identity);
             }
         }
 
@@ -228,6 +248,7 @@ internal sealed class DataDirectory : IDisposable
     public DirectoryIdentity? ReadIdentity()
     {
         _identity = Has(IdentityName) ? IdentityFile.Decode(File.ReadAllText(PathOf(IdentityName))) : null;
+        _identityFile = FileStatus.Of(PathOf(IdentityName));
         return _identity;
     }
 
@@ -271,8 +292,7 @@ internal sealed class DataDirectory : IDisposable
             }
 
             ObjectDisposedException.ThrowIf(_lock is null, this);
-            Durable.WriteFile(PathOf(IdentityName), IdentityFile.Encode(identity));
-            _identity = identity;
+            StoreIdentity(identity);
         }
     }
 
@@ -430,6 +450,20 @@ internal sealed class DataDirectory : IDisposable
     }
 
     private static string GetRowsName(string persistenceId) => $"{Journal}{Replaced}{persistenceId}";
+
+    private void StoreIdentity(DirectoryIdentity identity)
+    {
+        Durable.WriteFile(PathOf(IdentityName), IdentityFile.Encode(identity));
+        _identity = identity;
+        _identityFile = FileStatus.Of(PathOf(IdentityName));
+    }
+
+    private void RenewLock(FileMode mode)
+    {
+        var taken = Durable.OpenPrivate(PathOf(DataFileNames.Lock), mode, FileShare.None);
+        _lock?.Dispose();
+        _lock = taken;
+    }
 
     private IEnumerable<ValueFile> ListValueFiles() =>
         Values.All.Where(file => file is { IsRetired: false, IsMissing: false, WrittenBytes: > 0 });

@@ -162,6 +162,11 @@ internal sealed class SplitBrainGuard(
         var call = await GreetingCall
             .MakeAsync(url, greeting, tls, stopping, context.Settings.DialPeer)
             .ConfigureAwait(false);
+        if (call.IsDamaged)
+        {
+            context.Routes.Links?.OnFrameDamaged(url);
+        }
+
         lock (_gate)
         {
             _calling.Remove(url);

@@ -29,6 +29,9 @@ internal sealed record GreetingCall(string PeerUrl)
     /// <summary>Whether a process has shown its certificate, and has then refused the call.</summary>
     public bool IsRejected { get; init; }
 
+    /// <summary>Whether the answer has failed its checksum.</summary>
+    public bool IsDamaged { get; init; }
+
     /// <summary>The answer, if it can be believed.</summary>
     public Greeting? TrustedAnswer => IsTrusted ? Answer : null;
 
@@ -87,6 +90,7 @@ internal sealed record GreetingCall(string PeerUrl)
             return call with
             {
                 Error = PeerTransport.Describe(e),
+                IsDamaged = e is DamagedFrameException,
                 IsRejected = isTrusted is not null && e is not OperationCanceledException,
             };
         }

@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.Buffers.Binary;
 using System.Net.Sockets;
 using Akka.Actor;
 using Akka.Remote.Transport;
@@ -19,7 +18,7 @@ internal sealed class PeerConnection : AssociationHandle
     /// <summary>The maximum message size in bytes: the largest client request, with room for its batch.</summary>
     public const int MaxMessageBytes = 40 << 20;
 
-    private const int LengthBytes = 4;
+    private const int HeaderBytes = FrameChecksum.HeaderBytes;
 
     // These bits of a frame's length mark the pieces of a message from the data queue.
     private const int PieceFlag = 1 << 30;
@@ -52,6 +51,8 @@ internal sealed class PeerConnection : AssociationHandle
     private readonly Action<PeerConnection> _closed;
     private readonly Lock _gate = new();
     private readonly DataQueue _data = new();
+    private readonly FrameChecksum _outgoing = new();
+    private readonly FrameChecksum _incoming = new();
 
     // The pieces of the message that is arriving, in a pooled buffer.
     private byte[] _received = [];
@@ -102,6 +103,9 @@ internal sealed class PeerConnection : AssociationHandle
 
     /// <summary>Gets or sets a check of the first received message. The connection ends if it returns false.</summary>
     public Func<byte[], bool>? AcceptsFirstMessage { get; set; }
+
+    /// <summary>Gets or sets what runs when a frame fails its checksum, before the connection ends.</summary>
+    public Action<PeerConnection>? FrameDamaged { get; set; }
 
     public bool IsOpen => _open;
 
@@ -173,14 +177,13 @@ internal sealed class PeerConnection : AssociationHandle
 
     private void AppendFrame(ReadOnlySpan<byte> payload, int flags)
     {
-        var end = _length + LengthBytes + payload.Length;
+        var end = _length + HeaderBytes + payload.Length;
         if (end > _waiting.Length)
         {
             Array.Resize(ref _waiting, Math.Max(Math.Max(end, SmallBufferBytes), _waiting.Length * 2));
         }
 
-        BinaryPrimitives.WriteInt32LittleEndian(_waiting.AsSpan(_length), payload.Length | flags);
-        payload.CopyTo(_waiting.AsSpan(_length + LengthBytes));
+        _outgoing.Write(_waiting.AsSpan(_length), payload, flags);
         _length = end;
     }
 
@@ -281,6 +284,10 @@ internal sealed class PeerConnection : AssociationHandle
                 rest.CopyTo(buffer);
             }
         }
+        catch (DamagedFrameException)
+        {
+            FrameDamaged?.Invoke(this);
+        }
         catch (Exception e) when (IsConnectionError(e))
         {
             // An error ends the connection like a normal close: the code below reports both to Akka.Remote.
@@ -298,13 +305,13 @@ internal sealed class PeerConnection : AssociationHandle
         var at = 0;
         while (true)
         {
-            needed = LengthBytes;
-            if (bytes.Length - at < LengthBytes)
+            needed = HeaderBytes;
+            if (bytes.Length - at < HeaderBytes)
             {
                 return at;
             }
 
-            var header = BinaryPrimitives.ReadInt32LittleEndian(bytes[at..]);
+            var header = FrameChecksum.ReadLength(bytes[at..]);
             var length = header & ~(PieceFlag | LastPieceFlag);
             if (length is < 0 or > MaxFrameBytes)
             {
@@ -317,7 +324,9 @@ internal sealed class PeerConnection : AssociationHandle
                 return at;
             }
 
-            Deliver(header, bytes.Slice(at + LengthBytes, length), listener);
+            var payload = bytes.Slice(at + HeaderBytes, length);
+            _incoming.Check(bytes[at..], payload);
+            Deliver(header, payload, listener);
             at += needed;
         }
     }

@@ -90,6 +90,19 @@ internal sealed class PeerLinks(MemberContext context, ILogger log) : IPeerLinks
     /// <summary>Reports a peer whose host does not answer a new connection.</summary>
     public void OnPeerSilent(Address peer) => context.Routes.OnPeerSilent(peer);
 
+    /// <summary>Reports a peer whose host refuses a new connection, or whose name does not exist.</summary>
+    public void OnPeerAbsent(Address peer) => context.Routes.OnPeerAbsent(peer);
+
+    /// <inheritdoc/>
+    public void OnFrameDamaged(string peer)
+    {
+        context.Metrics.DamagedFrames.Add(1);
+        if (_logThrottle.ShouldLog($"damaged {peer}"))
+        {
+            log.FrameDamaged(peer);
+        }
+    }
+
     /// <inheritdoc/>
     public void OnOtherAddress(Member member, string senderUrl)
     {

@@ -5,10 +5,12 @@ namespace PaxosStore.Node.Network.Transport;
 
 /// <summary>
 /// The first bytes of a connection between members. They keep other Akka systems away from Akka.Remote. They are no
-/// secret: only peer certificates stop an attacker.
+/// secret: only peer certificates stop an attacker. A text names the purpose of the connection, and one frame follows.
 /// </summary>
 internal static class PeerPreface
 {
+    private const int MaxPayloadBytes = 64 << 10;
+
     private static readonly byte[] Association = "PaxosStore/1"u8.ToArray();
     private static readonly byte[] LivenessCheck = "PaxosStore/?"u8.ToArray();
     private static readonly byte[] Greetings = "PaxosStore/G"u8.ToArray();
@@ -18,28 +20,22 @@ internal static class PeerPreface
     /// <param name="process">A random number that identifies the calling process.</param>
     /// <param name="cancellationToken">Ends the wait.</param>
     public static ValueTask WriteAsync(Stream stream, ulong process, CancellationToken cancellationToken) =>
-        stream.WriteAsync((byte[])[.. Association, .. Encode(process)], cancellationToken);
+        stream.WriteAsync(CreateFrame(Association, Encode(process)), cancellationToken);
 
     /// <summary>Returns the process that answers. A proxy in front of a member may accept any connection.</summary>
     /// <exception cref="IOException">The connection ended without an answer.</exception>
     public static async Task<ulong> CheckLivenessAsync(Stream stream, CancellationToken cancellationToken)
     {
-        await stream.WriteAsync(LivenessCheck, cancellationToken).ConfigureAwait(false);
-        var process = new byte[sizeof(ulong)];
-        await stream.ReadExactlyAsync(process, cancellationToken).ConfigureAwait(false);
-        return BinaryPrimitives.ReadUInt64LittleEndian(process);
+        await stream.WriteAsync(CreateFrame(LivenessCheck, []), cancellationToken).ConfigureAwait(false);
+        return DecodeProcess(await ReadAnswerAsync(stream, cancellationToken).ConfigureAwait(false));
     }
 
     /// <summary>Sends a greeting, and returns that of the other side.</summary>
     /// <exception cref="IOException">The connection ended without a valid answer.</exception>
     public static async Task<Greeting?> GreetAsync(Stream stream, Greeting? own, CancellationToken cancellationToken)
     {
-        await stream.WriteAsync((byte[])[.. Greetings, .. Encode(own)], cancellationToken).ConfigureAwait(false);
-        var length = new byte[sizeof(ushort)];
-        await stream.ReadExactlyAsync(length, cancellationToken).ConfigureAwait(false);
-        var answer = new byte[BinaryPrimitives.ReadUInt16LittleEndian(length)];
-        await stream.ReadExactlyAsync(answer, cancellationToken).ConfigureAwait(false);
-        return Greeting.Decode(answer);
+        await stream.WriteAsync(CreateFrame(Greetings, Greeting.Encode(own)), cancellationToken).ConfigureAwait(false);
+        return Greeting.Decode(await ReadAnswerAsync(stream, cancellationToken).ConfigureAwait(false));
     }
 
     /// <summary>
@@ -48,38 +44,71 @@ internal static class PeerPreface
     /// <exception cref="IOException">The caller sent something else.</exception>
     public static ulong? Read(Stream stream, ulong ownProcess, Func<Greeting?, Greeting?> answerGreeting)
     {
-        var received = new byte[Association.Length];
-        stream.ReadExactly(received);
-        if (received.AsSpan().SequenceEqual(LivenessCheck))
+        var text = new byte[Association.Length];
+        stream.ReadExactly(text);
+        if (text.SequenceEqual(LivenessCheck))
         {
-            stream.Write(Encode(ownProcess));
+            ReadFrame(stream, text);
+            stream.Write(CreateFrame([], Encode(ownProcess)));
             return null;
         }
 
-        if (received.AsSpan().SequenceEqual(Greetings))
+        if (text.SequenceEqual(Greetings))
         {
-            stream.ReadExactly(received, 0, sizeof(ushort));
-            var greeting = new byte[BinaryPrimitives.ReadUInt16LittleEndian(received)];
-            stream.ReadExactly(greeting);
-            stream.Write(Encode(answerGreeting(Greeting.Decode(greeting))));
+            var answer = answerGreeting(Greeting.Decode(ReadFrame(stream, text)));
+            stream.Write(CreateFrame([], Greeting.Encode(answer)));
             return null;
         }
 
-        if (!received.AsSpan().SequenceEqual(Association))
+        if (text.SequenceEqual(Association))
         {
-            throw new IOException("this port is for members only; applications connect to a client URL");
+            return DecodeProcess(ReadFrame(stream, text));
         }
 
-        stream.ReadExactly(received, 0, sizeof(ulong));
-        return BinaryPrimitives.ReadUInt64LittleEndian(received);
+        // No other program sends a text that is almost ours.
+        var differences = text.Zip(Association).Count(pair => pair.First != pair.Second);
+        throw differences <= text.Length / 2
+            ? new DamagedFrameException()
+            : new IOException("this port is for members only; applications connect to a client URL");
     }
 
-    private static byte[] Encode(Greeting? greeting)
+    private static byte[] CreateFrame(byte[] text, byte[] payload)
     {
-        byte[] bytes = [0, 0, .. Greeting.Encode(greeting)];
-        BinaryPrimitives.WriteUInt16LittleEndian(bytes, checked((ushort)(bytes.Length - sizeof(ushort))));
+        var bytes = new byte[text.Length + FrameChecksum.HeaderBytes + payload.Length];
+        text.CopyTo(bytes, 0);
+        new FrameChecksum(text).Write(bytes.AsSpan(text.Length), payload);
         return bytes;
     }
+
+    private static byte[] ReadFrame(Stream stream, byte[] text)
+    {
+        var header = new byte[FrameChecksum.HeaderBytes];
+        stream.ReadExactly(header);
+        var payload = AllocatePayload(header);
+        stream.ReadExactly(payload);
+        new FrameChecksum(text).Check(header, payload);
+        return payload;
+    }
+
+    private static async Task<byte[]> ReadAnswerAsync(Stream stream, CancellationToken cancellationToken)
+    {
+        var header = new byte[FrameChecksum.HeaderBytes];
+        await stream.ReadExactlyAsync(header, cancellationToken).ConfigureAwait(false);
+        var payload = AllocatePayload(header);
+        await stream.ReadExactlyAsync(payload, cancellationToken).ConfigureAwait(false);
+        new FrameChecksum().Check(header, payload);
+        return payload;
+    }
+
+    private static byte[] AllocatePayload(byte[] header) =>
+        FrameChecksum.ReadLength(header) is >= 0 and <= MaxPayloadBytes and var length
+            ? new byte[length]
+            : throw new IOException("its first message is too large");
+
+    private static ulong DecodeProcess(byte[] payload) =>
+        payload.Length == sizeof(ulong)
+            ? BinaryPrimitives.ReadUInt64LittleEndian(payload)
+            : throw new IOException("its first message names no process");
 
     private static byte[] Encode(ulong process)
     {

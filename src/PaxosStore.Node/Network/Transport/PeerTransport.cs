@@ -76,6 +76,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
             await PeerPreface.WriteAsync(stream, _process, limit.Token).ConfigureAwait(false);
             var connection = Open(socket, stream, remoteAddress, OnOutboundClosed);
             connection.AcceptsFirstMessage = handshake => TryAttach(connection, handshake);
+            connection.FrameDamaged = _ => _links?.OnFrameDamaged(FormatUrl(remoteAddress.Host, remoteAddress.Port));
             return connection;
         }
         catch (Exception e)
@@ -84,6 +85,10 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
             if (IsSilence(e))
             {
                 _links?.OnPeerSilent(remoteAddress);
+            }
+            else if (e is SocketException { SocketErrorCode: SocketError.ConnectionRefused or SocketError.HostNotFound })
+            {
+                _links?.OnPeerAbsent(remoteAddress);
             }
 
             throw new InvalidAssociationException(Describe(e));
@@ -197,6 +202,11 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
             await using var stream = await SecureAsync(socket, peer, limit.Token).ConfigureAwait(false);
             return (await PeerPreface.CheckLivenessAsync(stream, limit.Token).ConfigureAwait(false), false);
         }
+        catch (DamagedFrameException)
+        {
+            _links?.OnFrameDamaged(FormatUrl(peer.Host, peer.Port));
+            return (null, false);
+        }
         catch (Exception e) when (e is SocketException or IOException or AuthenticationException)
         {
             return (null, true);
@@ -239,7 +249,7 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
     {
         if (
             AkkaHandshake.ReadOrigin(handshake) is not { } origin
-            || OptionValue.ParseUrl($"{(_tls is null ? "http" : "https")}://{origin.Host}:{origin.Port}") is not { } url
+            || OptionValue.ParseUrl(FormatUrl(origin.Host, (int)origin.Port)) is not { } url
         )
         {
             return true;
@@ -267,6 +277,17 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
 
         _links?.AddCaller(caller.PeerUrl);
         return true;
+    }
+
+    private string FormatUrl(string host, int? port) => $"{(_tls is null ? "http" : "https")}://{host}:{port}";
+
+    /// <summary>Returns the caller's peer URL, or its host if its handshake has not arrived.</summary>
+    private string NameCaller(PeerConnection connection)
+    {
+        lock (_gate)
+        {
+            return _callers.GetValueOrDefault(connection)?.PeerUrl ?? connection.RemoteAddress.Host;
+        }
     }
 
     private Caller? FindRival(Caller caller)
@@ -353,7 +374,13 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
             var remote = new Address(SchemeIdentifier, System.Name, caller.Address.ToString(), caller.Port);
             var connection = Open(socket, secured, remote, RemoveConnection);
             connection.AcceptsFirstMessage = handshake => AcceptCaller(connection, process.Value, handshake);
+            connection.FrameDamaged = damaged => _links?.OnFrameDamaged(NameCaller(damaged));
             associations.Notify(new InboundAssociation(connection));
+        }
+        catch (DamagedFrameException)
+        {
+            _links?.OnFrameDamaged(caller.Address.ToString());
+            socket.Dispose();
         }
         catch (EndOfStreamException) when (!limit.IsCancellationRequested)
         {

@@ -76,7 +76,7 @@ public sealed class JsonGatewayTests : IAsyncLifetime
     [Fact]
     public async Task A_failed_stream_ends_with_an_error_message()
     {
-        _api.Store.LeaderId = 0;
+        _api.Store.Outage = Outage.Partitioned;
         var refused = await _json.PostAsync(
             "/v3/watch",
             """{"create_request":{"key":"aw=="}}""",
@@ -89,7 +89,7 @@ public sealed class JsonGatewayTests : IAsyncLifetime
             refused.Body
         );
 
-        _api.Store.LeaderId = InMemoryKvStore.Self;
+        _api.Store.Outage = Outage.None;
         using var http = new HttpClient();
         using var watch = new HttpRequestMessage(HttpMethod.Post, $"http://127.0.0.1:{_api.Port}/v3/watch")
         {

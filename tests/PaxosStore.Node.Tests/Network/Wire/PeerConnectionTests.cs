@@ -1,10 +1,18 @@
 using System.Collections.Concurrent;
+using System.Diagnostics.Metrics;
 using System.Net;
 using System.Net.Sockets;
 using Akka.Actor;
 using Akka.Remote.Transport;
 using Google.Protobuf;
+using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Logging.Testing;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Node.Hosting;
 using PaxosStore.Node.Network.Transport;
+using PaxosStore.Node.Network.Wire;
+using PaxosStore.Node.Tests.Actors;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Node.Tests.Network.Wire;
 
@@ -152,15 +160,106 @@ public sealed class PeerConnectionTests : IDisposable
     [InlineData(PeerConnection.MaxFrameBytes + 1)]
     public async Task An_invalid_frame_length_closes_the_connection(int length)
     {
+        var header = new byte[FrameChecksum.HeaderBytes];
+        new FrameChecksum().Write(header, [], flags: length);
+
+        Assert.Equal((0, 0), await ReceiveAsync(header));
+    }
+
+    /// <summary>The sender stays silent afterwards, so a reader that waited for a damaged length would hang.</summary>
+    [Fact]
+    public async Task A_flipped_bit_anywhere_in_a_frame_closes_the_connection_and_delivers_nothing_more()
+    {
+        var frames = CreateFrames(3);
+        for (var bit = 0; bit < 8 * frames[1].Length; bit++)
+        {
+            byte[] damaged = [.. frames[1]];
+            damaged[bit / 8] ^= (byte)(1 << (bit % 8));
+
+            Assert.Equal((4, 1), await ReceiveAsync([.. frames[0], .. damaged, .. frames[2]]));
+        }
+    }
+
+    [Fact]
+    public async Task Swapped_words_and_a_lost_or_repeated_frame_close_the_connection()
+    {
+        var frames = CreateFrames(3);
+        byte[] swapped = [.. frames[0][..^4], .. frames[0][^2..], .. frames[0][^4..^2]];
+
+        Assert.Equal((0, 1), await ReceiveAsync(swapped));
+        Assert.Equal((4, 1), await ReceiveAsync([.. frames[0], .. frames[2]]));
+        Assert.Equal((4, 1), await ReceiveAsync([.. frames[0], .. frames[0]]));
+    }
+
+    [Fact]
+    public async Task A_flipped_bit_anywhere_in_a_greeting_is_noticed_before_anybody_hears_it()
+    {
+        using var sent = new MemoryStream();
+        var greeting = new Greeting("http://a:1", new Generation(1, 2, 3));
+        await Assert.ThrowsAsync<EndOfStreamException>(() => PeerPreface.GreetAsync(sent, greeting, default));
+        for (var bit = 0; bit < 8 * sent.Length; bit++)
+        {
+            var damaged = sent.ToArray();
+            damaged[bit / 8] ^= (byte)(1 << (bit % 8));
+            using var connection = new MemoryStream(damaged);
+
+            Assert.Throws<DamagedFrameException>(() =>
+                PeerPreface.Read(connection, ownProcess: 7, heard => throw new InvalidOperationException($"{heard}"))
+            );
+        }
+    }
+
+    [Fact]
+    public async Task A_member_counts_a_damaged_frame_and_logs_its_sender()
+    {
+        using var bench = new ActorBench();
+        var log = new FakeLogger();
+        using var counter = new MeterListener();
+        var counted = 0L;
+        counter.SetMeasurementEventCallback<long>((_, count, _, _) => Interlocked.Add(ref counted, count));
+        counter.EnableMeasurementEvents(bench.Member.Metrics.DamagedFrames);
+        var url = new Uri($"http://127.0.0.1:{FreePorts.One()}");
+        var settings = bench.Member.Settings with { ListenPeerUrl = url, AdvertisePeerUrl = url };
+        using var system = AkkaConfig.Start(settings, NullLogger.Instance, links: new PeerLinks(bench.Member, log));
+        using var peer = new TcpClient(url.Host, url.Port);
+
+        await PeerPreface.WriteAsync(peer.GetStream(), process: 1, default);
+        await peer.GetStream().WriteAsync(CreateFrames(2)[1]);
+
+        await Poll.UntilAsync("the member has logged the damage", () => log.Collector.Count > 0);
+        Assert.Contains("peer=127.0.0.1 failed its checksum", log.LatestRecord.Message, StringComparison.Ordinal);
+        Assert.Equal(1, Interlocked.Read(ref counted));
+    }
+
+    /// <summary>Returns consecutive frames of a connection, each with four bytes.</summary>
+    private static byte[][] CreateFrames(int count)
+    {
+        var checksum = new FrameChecksum();
+        var frames = new byte[count][];
+        for (var i = 0; i < count; i++)
+        {
+            frames[i] = new byte[FrameChecksum.HeaderBytes + 4];
+            checksum.Write(frames[i], "1000"u8);
+        }
+
+        return frames;
+    }
+
+    /// <summary>Sends bytes that end a connection. Returns the delivered bytes, and the reports of damage.</summary>
+    private async Task<(long Bytes, int Reports)> ReceiveAsync(byte[] bytes)
+    {
         using var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();
         using var client = new Socket(SocketType.Stream, ProtocolType.Tcp);
         await client.ConnectAsync(listener.LocalEndpoint);
         var connection = Open(await listener.AcceptSocketAsync());
-        var events = new Listener(1);
+        var events = new Listener(int.MaxValue);
+        var reports = 0;
+        connection.FrameDamaged = _ => reports++;
         connection.ReadHandlerSource.SetResult(events);
-        await client.SendAsync(BitConverter.GetBytes(length));
+        await client.SendAsync(bytes);
         await events.End.WaitAsync(Limit);
+        return (events.Bytes, reports);
     }
 
     private PeerConnection Open(Socket socket)

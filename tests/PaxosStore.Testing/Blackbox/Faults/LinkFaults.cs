@@ -56,6 +56,13 @@ internal static class LinkFaults
             heal
         );
 
+    /// <summary>Damages the members' traffic. The fault's amount is the interval in milliseconds.</summary>
+    public static Task DamageAsync(FaultContext context, PlannedFault fault, CancellationToken heal)
+    {
+        var damage = new LinkDamage(TimeSpan.FromMilliseconds(fault.Amount), context.Counts, seed: fault.Amount);
+        return ImposeAsync(context, fault, new LinkRule { Damage = damage }, "damaged bytes", heal);
+    }
+
     /// <summary>
     /// Resets the members' connections repeatedly. The fault's amount is the interval in milliseconds.
     /// </summary>

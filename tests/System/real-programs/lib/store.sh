@@ -16,15 +16,21 @@ member_urls() {
   echo "http://${address[m1]}:$1,http://${address[m2]}:$1,http://${address[m3]}:$1"
 }
 
+initial_cluster() {
+  echo "m1=http://${address[m1]}:2380,m2=http://${address[m2]}:2380,m3=http://${address[m3]}:2380"
+}
+
+# start_member HOST
+start_member() {
+  start member "$1" "${paxosstore[@]}" --name "$1" --data-dir "$1.data" \
+    --listen-client-urls "http://${address[$1]}:2379" --listen-peer-urls "http://${address[$1]}:2380" \
+    --initial-cluster "$(initial_cluster)" --consul --auto-compaction-retention 0 "${member_flags[@]}"
+}
+
 start_store() {
-  local member cluster=
+  local member
   for member in "${members[@]}"; do
-    cluster+=${cluster:+,}$member=http://${address[$member]}:2380
-  done
-  for member in "${members[@]}"; do
-    start member "$member" "${paxosstore[@]}" --name "$member" --data-dir "$member.data" \
-      --listen-client-urls "http://${address[$member]}:2379" --listen-peer-urls "http://${address[$member]}:2380" \
-      --initial-cluster "$cluster" --consul --auto-compaction-retention 0 "${member_flags[@]}"
+    start_member "$member"
   done
   check "three members are ready" eventually http a --fail-early 'm[1-3]:2379/readyz'
 }

@@ -1,0 +1,87 @@
+using System.Diagnostics;
+
+namespace PaxosStore.Testing.Blackbox;
+
+/// <summary>
+/// Damages the bytes of plaintext links, as a faulty network card does. Greetings and snapshots are rare, so it damages
+/// every second one. All other chunks take turns, one in each interval.
+/// </summary>
+/// <param name="interval">The time between two damaged chunks of ordinary traffic.</param>
+/// <param name="counts">Gets the damaged chunks, by what they held.</param>
+/// <param name="seed">Selects the bytes.</param>
+internal sealed class LinkDamage(TimeSpan interval, FaultCounts counts, int seed)
+{
+    public const string Greetings = "greetings damaged";
+    public const string Snapshots = "snapshots damaged";
+    public const string Messages = "messages damaged";
+
+    private const int FrameHeaderBytes = 12;
+
+    // A transfer would never end if it lost every second piece together with the rest of its window.
+    private const int MaxSnapshots = 3;
+
+    private readonly Random _random = new(seed);
+    private long _damagedAt = Stopwatch.GetTimestamp();
+    private int _greetings;
+    private int _snapshots;
+
+    /// <summary>Returns whether the first chunk of a connection begins an exchange of greetings.</summary>
+    public static bool IsGreeting(byte[] first) => first.AsSpan().StartsWith("PaxosStore/G"u8);
+
+    /// <summary>Damages a chunk in place, if it is its turn.</summary>
+    public void Apply(byte[] chunk, bool isGreeting)
+    {
+        lock (_random)
+        {
+            if (isGreeting)
+            {
+                // A damaged greeting gets no answer, so this hits greetings and answers.
+                if (_greetings++ % 3 != 1)
+                {
+                    Damage(chunk, Greetings);
+                }
+            }
+            else if (FindSnapshotPiece(chunk) is { } start && _snapshots++ is < 2 * MaxSnapshots and var n && n % 2 == 0)
+            {
+                Damage(chunk.AsSpan(start), Snapshots);
+            }
+            else if (Stopwatch.GetElapsedTime(_damagedAt) >= interval)
+            {
+                // Most chunks begin with a frame, so this often hits a length.
+                _damagedAt = Stopwatch.GetTimestamp();
+                var length = _random.Next(4) == 0 ? Math.Min(FrameHeaderBytes, chunk.Length) : chunk.Length;
+                Damage(chunk.AsSpan(0, length), Messages);
+            }
+        }
+    }
+
+    /// <summary>Finds a peer message whose cluster and sender, two 64-bit fields, precede the field 31.</summary>
+    private static int? FindSnapshotPiece(byte[] chunk)
+    {
+        for (var at = 0; at + 20 < chunk.Length; at++)
+        {
+            if ((chunk[at], chunk[at + 9], chunk[at + 18], chunk[at + 19]) == (0x09, 0x11, 0xFA, 0x01))
+            {
+                return at + 20;
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>Swaps two words, which TCP's checksum misses, or else flips a bit.</summary>
+    private void Damage(Span<byte> bytes, string what)
+    {
+        var at = _random.Next(bytes.Length);
+        if (_random.Next(2) == 0 && bytes[at..] is [var a, var b, var c, var d, ..] && (a, b) != (c, d))
+        {
+            ((byte[])[c, d, a, b]).CopyTo(bytes[at..]);
+        }
+        else
+        {
+            bytes[at] ^= (byte)(1 << _random.Next(8));
+        }
+
+        counts.Add(what, 1);
+    }
+}
