@@ -466,7 +466,7 @@ public sealed class Learner
     /// <summary>Raises the goal of fetching. A new catch-up starts with the member that reported the slot.</summary>
     private void FetchThrough(Slot chosen, MemberId reporter)
     {
-        if (_fetchThrough <= _lastDeliveredSlot && chosen > _lastDeliveredSlot)
+        if (_fetchThrough <= _lastDeliveredSlot && chosen > _lastDeliveredSlot && !_snapshotFetch.IsInProgress)
         {
             _sources.Use(reporter);
         }

@@ -679,7 +679,7 @@ internal sealed partial class Leadership
     /// <param name="newest">The message for the last slot, which all members share that need only this slot.</param>
     private void Replicate(MemberId member, TimeSpan now, Effects effects, Accept? newest = null)
     {
-        while (_windows.GetValueOrDefault(member) is { HasCapacity: true } window)
+        while (_windows.GetValueOrDefault(member) is { } window && window.HasCapacity(_chosenSlot))
         {
             var (first, last) = window.TakeLost(_chosenSlot)
                 ?? (Slot.Max(window.Last, _chosenSlot).Next, NextSlot.Previous);

@@ -19,13 +19,22 @@ internal sealed class SendWindow(int maxBytes)
     /// <summary>Gets or sets whether the member gets no values, because it has to fetch older ones first.</summary>
     public bool IsPaused { get; set; }
 
-    public bool HasCapacity => !IsPaused && _bytes < maxBytes;
-
     /// <summary>Gets the highest slot sent.</summary>
     public Slot Last { get; private set; }
 
     /// <summary>Gets the time at which the oldest unanswered message was sent, or null if there is none.</summary>
     public TimeSpan? WaitsSince => _unanswered.TryPeek(out var oldest) ? oldest.At : null;
+
+    /// <summary>Returns whether the member may get more values.</summary>
+    /// <remarks>
+    /// A member that owes a vote for a chosen slot is slower than the quorum, and gets only half the window. It may
+    /// fall so far behind that it needs a snapshot, and its link then carries all values in the window a second time.
+    /// </remarks>
+    public bool HasCapacity(Slot chosen)
+    {
+        var isSlow = _unanswered.TryPeek(out var oldest) && oldest.Last <= chosen;
+        return !IsPaused && _bytes < (isSlow ? maxBytes / 2 : maxBytes);
+    }
 
     /// <summary>Records a message with the values of a range of slots.</summary>
     public void Add(Slot first, Slot last, int bytes, TimeSpan now)

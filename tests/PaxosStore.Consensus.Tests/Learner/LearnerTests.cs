@@ -45,6 +45,7 @@ public class LearnerTests
         for (var now = TimeSpan.Zero; now < 10 * options.ElectionTimeout; now += options.HeartbeatInterval)
         {
             fetches += learner.Tick(now).ImmediateMessages.Count(m => m.To == unknown && m.Message is Fetch);
+            learner.Step(unknown, new Pong(now, Role.Learner), now);
         }
 
         Assert.True(fetches > 1, $"the learner asked {fetches} times");
@@ -110,10 +111,16 @@ public class LearnerTests
         learner.Step(N2, new ChosenUpTo(Second, new Slot(3)), TimeSpan.Zero);
 
         var asked = new List<MemberId>();
-        for (var ms = 0; ms <= 2_000; ms += 10)
+        for (var ms = 0; ms <= 2_000; ms += 100)
         {
-            foreach (var (to, _, message) in learner.Tick(TimeSpan.FromMilliseconds(ms)).ImmediateMessages)
+            var now = TimeSpan.FromMilliseconds(ms);
+            foreach (var (to, _, message) in learner.Tick(now).ImmediateMessages.ToList())
             {
+                if (message is Ping ping)
+                {
+                    learner.Step(to, new Pong(now, Role.Learner, ping.IsOrdered), now);
+                }
+
                 if (message is not Fetch fetch || to == N1)
                 {
                     continue;
