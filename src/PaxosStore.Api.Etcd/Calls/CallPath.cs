@@ -177,8 +177,7 @@ internal sealed class CallPath(
         // As in etcd, the health service needs no credentials and no state.
         if (request is not Grpc.Health.V1.HealthCheckRequest)
         {
-            var isLong = !method.IsUnary || method.IsLockOrElection;
-            await authenticator.OpenStore(call, isLong).AdmitAsync(method.Rule);
+            await authenticator.OpenStore(call, method).AdmitAsync(method.Rule);
         }
     }
 
