@@ -65,7 +65,10 @@ internal sealed class BackupDirectory(string path, string memberName, ulong dire
     /// </remarks>
     public void Prune(BackupFile latest, int keep)
     {
-        var old = List().Where(file => file.Path != latest.Path).OrderBy(file => file.Time > latest.Time).Skip(keep - 1);
+        var old = List()
+            .Where(file => file.Path != latest.Path)
+            .OrderBy(file => file.Time > latest.Time)
+            .Skip(keep - 1);
         if (Cleanup.ForEach(old, file => File.Delete(file.Path)) is { } error)
         {
             throw new IOException(error.Message, error);

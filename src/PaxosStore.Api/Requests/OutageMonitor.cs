@@ -193,7 +193,9 @@ internal sealed class OutageMonitor : IDisposable
             do
             {
                 await Task.Delay(ElectionPollInterval, _time).ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
-            } while (_store.Outage == Outage.None && _store.Status.LeaderId == 0 && !LeaderLost.IsCancellationRequested);
+            } while (
+                _store.Outage == Outage.None && _store.Status.LeaderId == 0 && !LeaderLost.IsCancellationRequested
+            );
         }
     }
 }

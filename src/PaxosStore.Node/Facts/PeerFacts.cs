@@ -27,7 +27,7 @@ internal sealed record PeerFacts
     /// <summary>Returns the peer's status if it is at most that old, and otherwise null.</summary>
     public MemberStatus? FindStatus(TimeSpan now, TimeSpan maxAge) => now - Last?.At <= maxAge ? Last?.Status : null;
 
-    /// <summary>Returns whether another process, or the peer before its roles ran, has answered that recently.</summary>
+    /// <summary>Returns whether another process, or the peer before its roles ran, has answered recently.</summary>
     public bool HasStranger(TimeSpan now, TimeSpan maxAge) => now - Stranger?.At <= maxAge;
 
     public PeerLink GetLink(ulong peer, TimeSpan now) =>

@@ -136,14 +136,15 @@ public class BlackboxTests(ITestOutputHelper output)
             Seed = 1,
             Nodes = 3,
             Flags = ["--snapshot-count", "50"],
-            Before = 2,
+            IsOld = true,
+            Before = 1,
             After = 1,
-            Faulty = 60,
+            Faulty = 180,
 
-            // The wiped member greets the others, and needs a snapshot.
+            // The wiped member greets the others. It needs a snapshot, because an old cluster's log begins with one.
             Faults =
             [
-                new PlannedFault(0, "damage", "all", 15, Amount: 300),
+                new PlannedFault(0, "damage", "all", 5, Amount: 300),
                 new PlannedFault(0.5, "wipe", "follower", 0.1),
             ],
         };

@@ -86,7 +86,11 @@ public class RobustnessTests
             await RawAttack.HugeFrameAsync(port, BitConverter.GetBytes(RawAttack.HugeLength), []);
             await RawAttack.HugeFrameAsync(port, [.. BitConverter.GetBytes(RawAttack.HugeLength).Reverse()], []);
             await RawAttack.GarbageAsync(port, random, connections: 40, prefix: RawAttack.PeerPreface);
-            await RawAttack.HugeFrameAsync(port, RawAttack.CreatePeerHeader(RawAttack.HugeLength), RawAttack.PeerPreface);
+            await RawAttack.HugeFrameAsync(
+                port,
+                RawAttack.CreatePeerHeader(RawAttack.HugeLength),
+                RawAttack.PeerPreface
+            );
             Assert.True(member.IsRunning, $"port {port}: the member died");
         }
 

@@ -26,7 +26,7 @@ public class LearnerCatchUpTests
 
     private Effects Tick(int ms) => _learner.Tick(TimeSpan.FromMilliseconds(ms));
 
-    /// <summary>Ticks in each heartbeat interval, while only some peers answer. Returns the fetches from peers.</summary>
+    /// <summary>Ticks in each heartbeat interval, while only some peers answer. Returns the fetches.</summary>
     private List<(int Ms, MemberId To)> Run(int from, int through, params MemberId[] answering)
     {
         var fetches = new List<(int Ms, MemberId To)>();

@@ -175,7 +175,10 @@ internal sealed partial class Simulation
         }
 
         var work = new FileWork(Finish);
-        After(_plan.ServeDelay, new Event(EventKind.FileWork, node.Index, Incarnation: node.Incarnation, Message: work));
+        After(
+            _plan.ServeDelay,
+            new Event(EventKind.FileWork, node.Index, Incarnation: node.Incarnation, Message: work)
+        );
 
         void Finish()
         {

@@ -73,7 +73,7 @@ internal sealed class Network(Plan plan, Counters counters)
 
     public void Slow(int node, long by) => _slow[node] += by;
 
-    /// <summary>Holds a node's new messages, in both directions, until a time. Only for links with a bandwidth.</summary>
+    /// <summary>Holds a node's new messages, in both directions, until a time. It needs a bandwidth.</summary>
     public void Stall(int node, long until) => _stalledUntil[node] = until;
 
     public void DivideBandwidth(int node, int divisor) => _bandwidths![node] /= divisor;

@@ -23,7 +23,7 @@ internal enum Load
     /// <summary>A follower returns and needs a snapshot just as the other one dies.</summary>
     CatchUp,
 
-    /// <summary>A follower's links become thin, and stall again and again. The disks of its peers may be slow.</summary>
+    /// <summary>A follower's links become thin, and stall again and again. Its peers' disks may be slow.</summary>
     StallingFollower,
 }
 

@@ -132,7 +132,7 @@ internal sealed record Plan
 
     public long DiskMean { get; init; } = 300;
 
-    /// <summary>Gets the time in which a node without files reads entries or a piece of a snapshot for a peer.</summary>
+    /// <summary>Gets the time in which a node without files reads entries or a snapshot's piece for a peer.</summary>
     public long ServeDelay { get; init; }
 
     /// <summary>Gets the delay that each node's network adds, or null for none.</summary>

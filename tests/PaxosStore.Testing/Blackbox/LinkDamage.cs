@@ -3,8 +3,8 @@ using System.Diagnostics;
 namespace PaxosStore.Testing.Blackbox;
 
 /// <summary>
-/// Damages the bytes of plaintext links, as a faulty network card does. Greetings and snapshots are rare, so it damages
-/// every second one. All other chunks take turns, one in each interval.
+/// Damages the bytes of plaintext links, as a faulty network card does. Greetings and snapshots are rare, so it aims at
+/// the first few. Of the other chunks, it damages one in each interval.
 /// </summary>
 /// <param name="interval">The time between two damaged chunks of ordinary traffic.</param>
 /// <param name="counts">Gets the damaged chunks, by what they held.</param>
@@ -17,13 +17,16 @@ internal sealed class LinkDamage(TimeSpan interval, FaultCounts counts, int seed
 
     private const int FrameHeaderBytes = 12;
 
-    // A transfer would never end if it lost every second piece together with the rest of its window.
-    private const int MaxSnapshots = 3;
+    private const int MaxGreetingChunks = 12;
+    private const int MaxSnapshotChunks = 2;
 
     private readonly Random _random = new(seed);
     private long _damagedAt = Stopwatch.GetTimestamp();
     private int _greetings;
     private int _snapshots;
+
+    /// <summary>Gets or sets whether only greetings and snapshots are still damaged.</summary>
+    public bool SparesMessages { get; set; }
 
     /// <summary>Returns whether the first chunk of a connection begins an exchange of greetings.</summary>
     public static bool IsGreeting(byte[] first) => first.AsSpan().StartsWith("PaxosStore/G"u8);
@@ -35,17 +38,18 @@ internal sealed class LinkDamage(TimeSpan interval, FaultCounts counts, int seed
         {
             if (isGreeting)
             {
-                // A damaged greeting gets no answer, so this hits greetings and answers.
-                if (_greetings++ % 3 != 1)
+                // A damaged greeting gets no answer, so every third chunk passes.
+                if (++_greetings <= MaxGreetingChunks && _greetings % 3 != 2)
                 {
                     Damage(chunk, Greetings);
                 }
             }
-            else if (FindSnapshotPiece(chunk) is { } start && _snapshots++ is < 2 * MaxSnapshots and var n && n % 2 == 0)
+            else if (_snapshots < MaxSnapshotChunks && FindSnapshotPiece(chunk) is { } start)
             {
+                _snapshots++;
                 Damage(chunk.AsSpan(start), Snapshots);
             }
-            else if (Stopwatch.GetElapsedTime(_damagedAt) >= interval)
+            else if (!SparesMessages && Stopwatch.GetElapsedTime(_damagedAt) >= interval)
             {
                 // Most chunks begin with a frame, so this often hits a length.
                 _damagedAt = Stopwatch.GetTimestamp();

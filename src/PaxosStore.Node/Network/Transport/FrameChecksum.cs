@@ -28,7 +28,8 @@ internal sealed class FrameChecksum(ReadOnlySpan<byte> preface = default)
     /// <summary>Returns the length with its flags.</summary>
     /// <exception cref="DamagedFrameException">The header fails its checksum.</exception>
     public static int ReadLength(ReadOnlySpan<byte> header) =>
-        Crc32C.Compute(header[..HeaderChecksumAt]) == BinaryPrimitives.ReadUInt32LittleEndian(header[HeaderChecksumAt..])
+        Crc32C.Compute(header[..HeaderChecksumAt])
+        == BinaryPrimitives.ReadUInt32LittleEndian(header[HeaderChecksumAt..])
             ? BinaryPrimitives.ReadInt32LittleEndian(header)
             : throw new DamagedFrameException();
 

@@ -86,7 +86,9 @@ internal sealed class PeerTransport : Akka.Remote.Transport.Transport
             {
                 _links?.OnPeerSilent(remoteAddress);
             }
-            else if (e is SocketException { SocketErrorCode: SocketError.ConnectionRefused or SocketError.HostNotFound })
+            else if (
+                e is SocketException { SocketErrorCode: SocketError.ConnectionRefused or SocketError.HostNotFound }
+            )
             {
                 _links?.OnPeerAbsent(remoteAddress);
             }

@@ -57,10 +57,23 @@ internal static class LinkFaults
         );
 
     /// <summary>Damages the members' traffic. The fault's amount is the interval in milliseconds.</summary>
-    public static Task DamageAsync(FaultContext context, PlannedFault fault, CancellationToken heal)
+    public static async Task DamageAsync(FaultContext context, PlannedFault fault, CancellationToken heal)
     {
+        var members = context.Find(fault.Target);
+        var from = HistoryRecorder.Now;
         var damage = new LinkDamage(TimeSpan.FromMilliseconds(fault.Amount), context.Counts, seed: fault.Amount);
-        return ImposeAsync(context, fault, new LinkRule { Damage = damage }, "damaged bytes", heal);
+        var rule = new LinkRule { Damage = damage };
+        using (context.Network.Impose(rule, members.Contains, _ => true))
+        using (context.Network.Impose(rule, _ => true, members.Contains))
+        {
+            await FaultContext.WaitAsync(fault, heal);
+
+            // A member that is joining has yet to greet the others, and to fetch a snapshot.
+            damage.SparesMessages = true;
+            await context.ChangeMembersAsync(() => Task.CompletedTask);
+        }
+
+        context.Mark("damaged bytes", string.Join(' ', members), from);
     }
 
     /// <summary>
