@@ -434,7 +434,7 @@ public class LeaderTests
     }
 
     [Fact]
-    public void A_slow_follower_gets_one_window_and_skips_what_is_chosen_meanwhile()
+    public void A_slow_follower_gets_half_a_window_and_skips_what_is_chosen_meanwhile()
     {
         Lead(new PaxosOptions { PipelineBytes = 30_000 });
         Choose(1);
@@ -446,7 +446,7 @@ public class LeaderTests
 
         Propose(10_000);
         Assert.Equal(50, Sent(N2).Length);
-        Assert.Equal([2, 3, 4], Sent(N3).Select(a => a.First.Number));
+        Assert.Equal([2, 3], Sent(N3).Select(a => a.First.Number));
 
         Step(N3, new Accepted(_leader.Ballot, new Slot(2), 1));
         Assert.Equal([51], Sent(N3).Select(a => a.First.Number));
