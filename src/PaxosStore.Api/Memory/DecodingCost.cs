@@ -1,4 +1,5 @@
 using System.Buffers;
+using PaxosStore.Kv.Memory;
 
 namespace PaxosStore.Api.Common;
 
@@ -8,8 +9,6 @@ namespace PaxosStore.Api.Common;
 /// </summary>
 internal static class DecodingCost
 {
-    public const int FieldBytes = 160;
-
     public static long OfJson(in ReadOnlySequence<byte> json)
     {
         var fields = 0L;
@@ -18,6 +17,18 @@ internal static class DecodingCost
             fields += segment.Span.Count((byte)',') + segment.Span.Count((byte)'{') + segment.Span.Count((byte)'[');
         }
 
-        return (3 * json.Length) + (fields * FieldBytes);
+        return (MemoryFactors.PerJsonByte * json.Length) + (fields * MemoryFactors.FieldBytes);
+    }
+
+    /// <summary>Any byte with its two high bits set may begin a pointer to a whole name (RFC 1035, 4.1.4).</summary>
+    public static long OfDns(ReadOnlySpan<byte> message)
+    {
+        var pointers = 0L;
+        foreach (var next in message)
+        {
+            pointers += next >= 0xC0 ? 1 : 0;
+        }
+
+        return (MemoryFactors.PerDnsByte * message.Length) + (pointers * MemoryFactors.DnsNameBytes);
     }
 }

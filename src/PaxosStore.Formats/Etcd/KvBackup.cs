@@ -3,6 +3,7 @@ using System.Text;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
@@ -50,7 +51,6 @@ public sealed class KvBackup : IStoreBackup
     /// <inheritdoc cref="UserAddedAt"/>
     internal const int UserSecretHash = 15;
 
-    private const long BufferBytes = 2 << 20;
     private const int CorruptAlarm = 2;
 
     private static readonly KeyRange AllKeys = new(default, ReadOnlyMemory<byte>.Empty);
@@ -121,11 +121,14 @@ public sealed class KvBackup : IStoreBackup
     /// leases, users and roles. A large value begins at most one page.
     /// </summary>
     private static long MeasureMemory(KvView view) =>
-        BufferBytes
-        + (KeyTree.Count(view.Root, AllKeys, Math.Max(0, view.CompactRevision)) * KeyList.SortBytesPerKey)
-        + (view.SnapshotBytes / 48)
-        + Math.Min(view.LargeBytes / 48, view.SnapshotBytes / 3)
-        + (view.Leases.Count * 128L)
+        MemoryFactors.BackupBytes
+        + (KeyTree.Count(view.Root, AllKeys, Math.Max(0, view.CompactRevision)) * MemoryFactors.SortedKeyBytes)
+        + (view.SnapshotBytes / MemoryFactors.StateBytesPerBackupByte)
+        + Math.Min(
+            view.LargeBytes / MemoryFactors.LargeBytesPerBackupByte,
+            view.SnapshotBytes / MemoryFactors.StateBytesPerFirstKeyByte
+        )
+        + ((long)view.Leases.Count * MemoryFactors.BackupLeaseBytes)
         + view.Auth.Bytes;
 
     private void ThrowIfCancelled()

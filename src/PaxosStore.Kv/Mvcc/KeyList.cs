@@ -17,9 +17,6 @@ internal readonly record struct KeyReference(KeyEntry Entry, int Position = 0)
 /// </summary>
 internal sealed class KeyList(List<KeyReference> references) : IReadOnlyList<KeyVersion>
 {
-    /// <summary>The memory for each version during <see cref="SortByRevision"/>.</summary>
-    public const int SortBytesPerKey = 32;
-
     public int Count => references.Count;
 
     public KeyVersion this[int index] => references[index].Version;

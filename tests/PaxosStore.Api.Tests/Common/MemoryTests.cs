@@ -169,7 +169,7 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
     [InlineData("etcd")]
     [InlineData("Consul")]
     [InlineData("ZooKeeper")]
-    public async Task A_read_waits_for_the_memory_of_an_earlier_reply(string api)
+    public async Task A_read_waits_for_the_places_of_an_earlier_reply(string api)
     {
         await PutAsync(keys: 3, valueBytes: MiB / 2);
         using var znodes = await ZkClient.ConnectAsync(_others.Port);
@@ -190,7 +190,7 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
         earlier.Memory.ChargeReply(20 * MiB);
 
         var reading = read.Run();
-        await Poll.UntilAsync("the read waits", () => accounts.Replies.WaitingCount == 1);
+        await Poll.UntilAsync("the read waits", () => accounts.Reads.WaitingCount == 1);
         await _etcd.Kv.RangeAsync(new RangeRequest { Key = Bytes("other") });
         earlier.Memory.EndReply();
 
@@ -262,6 +262,25 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
         var filter = Uri.EscapeDataString(string.Join(" or ", Enumerable.Repeat(clause, 16)));
 
         await Consul.FailsAsync($"GET catalog/nodes?filter={filter}", 500, "The store is overloaded");
+    }
+
+    [Fact]
+    public async Task The_compressed_names_of_a_DNS_query_are_charged_before_they_are_parsed()
+    {
+        const int Questions = 10_000;
+        var name = Enumerable.Repeat<byte[]>([1, (byte)'a'], 120).SelectMany(label => label);
+        var pointers = Enumerable.Repeat<byte[]>([0xC0, 12, 0, 1, 0, 1], Questions - 1).SelectMany(bytes => bytes);
+        byte[] query = [0, 0, 0, 1, 0, 0, .. new byte[8], .. name, 0, 0, 1, 0, 1, .. pointers];
+        BinaryPrimitives.WriteUInt16BigEndian(query, (ushort)(query.Length - 2));
+        BinaryPrimitives.WriteUInt16BigEndian(query.AsSpan(6), Questions);
+        using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
+        await socket.ConnectAsync(_consul.DnsEndPoint);
+
+        await socket.SendAsync(query);
+
+        var refusals = _consul.Services.GetRequiredService<RefusalLog>();
+        await Poll.UntilAsync("it is refused", () => refusals.GetRecent().Contains(new(RefusalCause.Memory, 1)));
+        await WaitUntilReleasedAsync();
     }
 
     [Fact]
