@@ -1,5 +1,6 @@
 using System.Net;
 using Google.Protobuf;
+using Microsoft.Extensions.DependencyInjection;
 using PaxosStore.Diagnostics;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Keys;
@@ -19,7 +20,14 @@ public sealed class QuotaTests : IAsyncLifetime
     public async Task InitializeAsync()
     {
         _consul = await ConsulHost.StartAsync();
-        _api = await ApiHost.StartAsync(store: _consul.Store);
+        _api = await ApiHost.StartAsync(store: _consul.Store, addServices: ShareClientList);
+
+        // As in a member, both APIs record their clients in one list.
+        void ShareClientList(IServiceCollection services)
+        {
+            var monitor = services.Single(service => service.ServiceType.Name == "SignInMonitor").ServiceType;
+            services.AddSingleton(monitor, _consul.Services.GetRequiredService(monitor));
+        }
     }
 
     public async Task DisposeAsync()

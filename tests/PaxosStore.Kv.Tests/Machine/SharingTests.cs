@@ -274,7 +274,9 @@ public sealed class SharingTests
         Assert.Equal(NoSpace, Fill());
         var full = _store.View.Charged.Bytes;
 
-        for (var round = 0; round < 50; round++)
+        // To keep a node is a small change of an existing record, which may use the reserve.
+        var reserve = keepsNode ? Costs.MinReserveBytes : 0;
+        for (var round = 0; round < 50 + (reserve / 400); round++)
         {
             var node = ExtremeCommandTests.RegisterNode.Node with { Name = $"n{round}", IsImplied = true };
             var wanted = keepsNode
@@ -296,7 +298,7 @@ public sealed class SharingTests
             Accept(new CheckStatusCommand("a", check.Id, CheckStatus.Passing, "", 0));
         }
 
-        Assert.InRange(_store.View.Charged.Bytes, 0, full + 2_000);
+        Assert.InRange(_store.View.Charged.Bytes, 0, full + reserve + 2_000);
     }
 
     [Fact]
