@@ -9,6 +9,7 @@ using PaxosStore.Api.Consul.Filtering;
 using PaxosStore.Api.Consul.Json;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Memory;
 
 namespace PaxosStore.Api.Consul.Calls;
 
@@ -193,7 +194,9 @@ internal partial class ConsulCall
     private async ValueTask<byte[]> ReceiveBodyAsync(int maxBytes)
     {
         using var body = new MemoryStream();
-        await CopyBodyAsync(body, maxBytes, length => Account.Memory.ChargeInput(3 * length));
+        await CopyBodyAsync(body, maxBytes, length =>
+            Account.Memory.ChargeInput(MemoryFactors.PerBufferedByte * length)
+        );
         return body.ToArray();
     }
 
@@ -223,7 +226,9 @@ internal partial class ConsulCall
     internal virtual async ValueTask<byte[]> ReadJsonBodyAsync()
     {
         var body = await ReadBodyAsync();
-        await Account.BeginDecodingAsync(2 * DecodingCost.OfJson(new ReadOnlySequence<byte>(body)));
+        await Account.BeginDecodingAsync(
+            MemoryFactors.ConsulJsonCopies * DecodingCost.OfJson(new ReadOnlySequence<byte>(body))
+        );
         return body;
     }
 

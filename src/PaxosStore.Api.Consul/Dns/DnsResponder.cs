@@ -9,6 +9,7 @@ using PaxosStore.Api.Consul.State;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Consul;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Consul.Dns;
@@ -28,7 +29,6 @@ internal sealed class DnsResponder(
 ) : IDnsResponder
 {
     private const int MaxAliasDepth = 3;
-    private const int QueryBytes = 8 << 10;
 
     // All resolvers count as one client, because the sender of a datagram can invent its address.
     private static readonly SignInMonitor.ClientKey Resolvers = new(User: "", "the DNS port", ClientApi.Consul);
@@ -52,7 +52,7 @@ internal sealed class DnsResponder(
         account.Memory.Subject = "a DNS query";
         try
         {
-            account.Memory.ChargeInput(QueryBytes);
+            account.Memory.ChargeInput(MemoryFactors.DnsQueryBytes);
             if (outages.Refuses(acceptsStale: true))
             {
                 throw new KvException(KvErrorCode.OutOfService);

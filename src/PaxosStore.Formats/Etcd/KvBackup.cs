@@ -3,6 +3,7 @@ using System.Text;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
@@ -50,8 +51,9 @@ public sealed class KvBackup : IStoreBackup
     /// <inheritdoc cref="UserAddedAt"/>
     internal const int UserSecretHash = 15;
 
-    private const long BufferBytes = 2 << 20;
     private const int CorruptAlarm = 2;
+
+    private static readonly KeyRange AllKeys = new(default, ReadOnlyMemory<byte>.Empty);
 
     private readonly KvPin _pin;
     private readonly BoltImage _image;
@@ -71,12 +73,10 @@ public sealed class KvBackup : IStoreBackup
             throw new KvException(KvErrorCode.Overloaded);
         }
 
-        var older = SnapshotVersions.Base(view).ToArray();
-        Array.Sort(older, (x, y) =>
-            x.ModRevision != y.ModRevision
-                ? x.ModRevision.CompareTo(y.ModRevision)
-                : ByteOrder.Instance.Compare(x.Key, y.Key)
-        );
+        // The versions of the compact revision itself are among the events.
+        var older = view
+            .Reader.LiveByRevision([AllKeys], Math.Max(0, view.CompactRevision))
+            .TakeWhile(version => version.ModRevision < view.CompactRevision);
         var others = new BoltBucket(EtcdBuckets.OtherKeys, Versions(view, older, userKeys: false));
         _image = new BoltImage([
             new BoltBucket(EtcdBuckets.Keys, Versions(view, older, userKeys: true)),
@@ -117,14 +117,18 @@ public sealed class KvBackup : IStoreBackup
     public void Dispose() => _pin.Dispose();
 
     /// <summary>
-    /// A backup holds its buffers, a reference to each version, the first key of each page, and a copy of leases, users
-    /// and roles. A large value begins at most one page.
+    /// A backup holds its buffers, a reference to each compacted version, the first key of each page, and a copy of
+    /// leases, users and roles. A large value begins at most one page.
     /// </summary>
     private static long MeasureMemory(KvView view) =>
-        BufferBytes
-        + (view.Used.MemoryBytes / 16)
-        + Math.Min(view.Used.LargeBytes / 48, view.Used.MemoryBytes / 3)
-        + (view.Leases.Count * 128L)
+        MemoryFactors.BackupBytes
+        + (KeyTree.Count(view.Root, AllKeys, Math.Max(0, view.CompactRevision)) * MemoryFactors.SortedKeyBytes)
+        + (view.SnapshotBytes / MemoryFactors.StateBytesPerBackupByte)
+        + Math.Min(
+            view.LargeBytes / MemoryFactors.LargeBytesPerBackupByte,
+            view.SnapshotBytes / MemoryFactors.StateBytesPerFirstKeyByte
+        )
+        + ((long)view.Leases.Count * MemoryFactors.BackupLeaseBytes)
         + view.Auth.Bytes;
 
     private void ThrowIfCancelled()
@@ -135,7 +139,7 @@ public sealed class KvBackup : IStoreBackup
         }
     }
 
-    private static IEnumerable<BoltEntry> Versions(KvView view, KeyVersion[] older, bool userKeys)
+    private static IEnumerable<BoltEntry> Versions(KvView view, IEnumerable<KeyVersion> older, bool userKeys)
     {
         var writer = new ByteWriter(256);
         var revision = 0L;

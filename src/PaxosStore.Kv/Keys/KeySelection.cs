@@ -15,9 +15,6 @@ namespace PaxosStore.Kv.Keys;
 /// <param name="Count">Number of live keys in the range at that revision, before filters and limit.</param>
 public sealed record KeySelection(IReadOnlyList<KeyValue> Kvs, bool More, long Count) : KvOpResult
 {
-    /// <summary>The memory for each key, in a list that may have doubled its capacity.</summary>
-    public const int BytesPerKey = 16;
-
     internal override KvOpResult Load(ILoadedValues values) => ToResult(budget: null).Load(values);
 
     internal override void Write(ByteWriter writer) => ToResult(budget: null).Write(writer);
@@ -26,12 +23,13 @@ public sealed record KeySelection(IReadOnlyList<KeyValue> Kvs, bool More, long C
     /// <param name="budget">Pays for the records, or null.</param>
     internal RangeResult ToResult(IReadBudget? budget)
     {
-        budget?.Charge((long)Kvs.Count * IReadBudget.RecordBytes, 0);
+        budget?.Charge((long)Kvs.Count * MemoryFactors.RecordBytes, 0);
         var kvs = ImmutableArray.CreateBuilder<KeyValue>(Kvs.Count);
         for (var i = 0; i < Kvs.Count; i++)
         {
-            var kv = Kvs[i];
-            budget?.Charge(0, (long)kv.Key.Length + kv.Stored.Length);
+            var copyBytes = 0;
+            var kv = Kvs is Records records ? records.Get(i, out copyBytes) : Kvs[i];
+            budget?.Charge(copyBytes, (long)kv.Key.Length + kv.Stored.Length);
             kvs.Add(kv);
         }
 
@@ -39,13 +37,20 @@ public sealed record KeySelection(IReadOnlyList<KeyValue> Kvs, bool More, long C
     }
 
     /// <summary>Shows the first versions of a list as records.</summary>
-    internal sealed class Records(List<KeyVersion> versions, int count, bool keysOnly) : IReadOnlyList<KeyValue>
+    internal sealed class Records(KeyList versions, int count, bool keysOnly) : IReadOnlyList<KeyValue>
     {
-        public List<KeyVersion> Versions => versions;
+        public KeyList Versions => versions;
 
         public int Count => count;
 
         public KeyValue this[int index] => versions[index].ToKeyValue(keysOnly);
+
+        public KeyValue Get(int index, out int copyBytes)
+        {
+            var version = versions[index];
+            copyBytes = version.CopyBytes;
+            return version.ToKeyValue(keysOnly);
+        }
 
         public IEnumerator<KeyValue> GetEnumerator() => Enumerable.Range(0, count).Select(i => this[i]).GetEnumerator();
 

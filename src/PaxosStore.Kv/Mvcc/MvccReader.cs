@@ -29,7 +29,7 @@ internal readonly record struct MvccReader(KeyNode? Root, long Revision, long Co
 
     /// <summary>Charges records that the read returns, and their keys and values, which it shares.</summary>
     public void ChargeRecords(long count, long sharedBytes = 0) =>
-        Budget?.Charge(count * IReadBudget.RecordBytes, sharedBytes);
+        Budget?.Charge(count * MemoryFactors.RecordBytes, sharedBytes);
 
     /// <summary>Charges records that the read only visits.</summary>
     public void ChargeVisits(long count) => Budget?.Charge(0, count * IReadBudget.VisitBytes);
@@ -40,7 +40,10 @@ internal readonly record struct MvccReader(KeyNode? Root, long Revision, long Co
     /// <param name="isKept">False if the read drops the record at once, so that it costs only time.</param>
     public void ChargeDecoding(KeyVersion version, int strings, bool isKept = true)
     {
-        var bytes = IReadBudget.RecordBytes + (4L * version.Value.Length) + (32L * strings);
+        var bytes =
+            MemoryFactors.RecordBytes
+            + ((long)MemoryFactors.PerDecodedByte * version.Value.Length)
+            + ((long)MemoryFactors.StringBytes * strings);
         Budget?.Charge(isKept ? bytes : 0, isKept ? 0 : bytes);
     }
 
@@ -59,30 +62,49 @@ internal readonly record struct MvccReader(KeyNode? Root, long Revision, long Co
     }
 
     /// <summary>The live versions of <paramref name="range"/> in the newest state, in key order.</summary>
-    public List<KeyVersion> Live(in KeyRange range) => LiveAt(range.ToInternal(), LatestRevision);
+    public KeyList Live(in KeyRange range) => LiveAt(range.ToInternal(), LatestRevision);
 
     /// <summary>Returns the first versions in a range of internal keys that are live at a revision.</summary>
-    public List<KeyVersion> LiveAt(in KeyRange inner, long revision, int limit = int.MaxValue)
+    public KeyList LiveAt(in KeyRange inner, long revision, int limit = int.MaxValue)
     {
-        var collector = new LiveCollector(this, limit);
+        var collector = new LiveCollector(this, limit, []);
         KeyTree.Walk(Root, inner, revision, ref collector);
-        return collector.Versions;
+        return new KeyList(collector.Versions);
+    }
+
+    /// <summary>Returns the versions that are live at a revision, ordered by their revisions and then by key.</summary>
+    /// <param name="ranges">Ranges of internal keys that do not overlap.</param>
+    /// <param name="revision">A readable revision.</param>
+    public KeyList LiveByRevision(KeyRange[] ranges, long revision)
+    {
+        var root = Root;
+        var count = ranges.Sum(range => KeyTree.Count(root, range, revision));
+        Budget?.Charge(count * MemoryFactors.SortedKeyBytes, 0);
+        var collector = new LiveCollector(this, int.MaxValue, new List<KeyReference>((int)count));
+        foreach (var range in ranges.OrderBy(range => range.Start.ToArray(), ByteOrder.Instance))
+        {
+            KeyTree.Walk(root, range, revision, ref collector);
+        }
+
+        var versions = new KeyList(collector.Versions);
+        versions.SortByRevision();
+        return versions;
     }
 
     /// <summary>Returns the live versions whose internal keys start with <paramref name="prefix"/>.</summary>
-    public List<KeyVersion> LiveUnder(byte[] prefix) => LiveAt(KeyRange.Prefix(prefix), LatestRevision);
+    public KeyList LiveUnder(byte[] prefix) => LiveAt(KeyRange.Prefix(prefix), LatestRevision);
 
     /// <summary>Counts the live internal keys with a prefix, in logarithmic time.</summary>
     public long CountUnder(byte[] prefix) => KeyTree.Count(Root, KeyRange.Prefix(prefix), LatestRevision);
 
-    private readonly struct LiveCollector(MvccReader reader, int limit) : IKeyVisitor
+    private readonly struct LiveCollector(MvccReader reader, int limit, List<KeyReference> found) : IKeyVisitor
     {
-        public List<KeyVersion> Versions { get; } = [];
+        public List<KeyReference> Versions => found;
 
-        public bool Visit(KeyVersion version)
+        public bool Visit(KeyVersion version, KeyReference reference)
         {
             reader.ChargeVisits(1);
-            Versions.Add(version);
+            Versions.Add(reference);
             return Versions.Count < limit;
         }
     }

@@ -52,7 +52,7 @@ public readonly struct ZnodeTree
             return null;
         }
 
-        _reader.ChargeRecords(0, IReadBudget.RecordBytes + (2L * path.Length));
+        _reader.ChargeRecords(0, MemoryFactors.RecordBytes + (sizeof(char) * path.Length));
         var record = Live(ZnodeKeys.Node(path));
         if (record is null && !ZnodePaths.IsBuiltIn(path))
         {
@@ -74,9 +74,17 @@ public readonly struct ZnodeTree
     {
         var range = ZnodeKeys.Children(path);
         var children = Live(range);
-        _reader.Budget?.Charge(32L * children.Count, children.Sum(child => (long)child.Key.Length));
-        var names = children.ConvertAll(child => (ReadOnlyMemory<byte>)child.Key.AsMemory(range.Start.Length));
-        foreach (var name in GetBuiltInChildren(path))
+        var builtIn = GetBuiltInChildren(path);
+        var names = new List<ReadOnlyMemory<byte>>(children.Count + builtIn.Length);
+        foreach (var child in children)
+        {
+            // The name of a packed znode keeps a copy of its key.
+            var copyBytes = child.IsTemporary ? MemoryFactors.CopyBytes + child.Key.Length : 0;
+            _reader.Budget?.Charge(MemoryFactors.ChildBytes + copyBytes, child.Key.Length);
+            names.Add(child.Key.AsMemory(range.Start.Length));
+        }
+
+        foreach (var name in builtIn)
         {
             names.Add(Encoding.UTF8.GetBytes(name));
         }
@@ -129,7 +137,7 @@ public readonly struct ZnodeTree
             _ => [],
         };
 
-    private List<KeyVersion> Live(KeyRange range) => Checked(_reader.LiveAt(range, Revision));
+    private KeyList Live(KeyRange range) => Checked(_reader.LiveAt(range, Revision));
 
     private T Checked<T>(T read)
     {

@@ -87,6 +87,12 @@ internal sealed partial class MemberFiles : ISnapshotHost, IHistoryHost
         }
     }
 
+    void ISnapshotHost.Send(Outgoing message)
+    {
+        Send(message);
+        Send(new Outgoing(_node.Id, Role.Acceptor, new PeerServed(message.To)));
+    }
+
     void ISnapshotHost.TruncateLog(LogBase through) =>
         Send(new Outgoing(_node.Id, Role.Acceptor, new Truncate(through)));
 
@@ -163,6 +169,7 @@ internal sealed partial class MemberFiles : ISnapshotHost, IHistoryHost
     private void End(Action<Exception?> then, Exception? error)
     {
         var (kept, failure) = (_keeper!.Kept, _keeper.Status.Error);
+        FileChecks.CheckCollection(_node);
         RunMutants();
         then(error);
         _sim.Counters.Snapshots += ReferenceEquals(kept, _keeper.Kept) ? 0 : 1;
