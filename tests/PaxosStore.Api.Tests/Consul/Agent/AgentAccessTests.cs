@@ -199,9 +199,8 @@ public sealed class AgentAccessTests : AgentTestBase
         await Root.OkAsync(
             """PUT catalog/register {"Node":"app","SkipNodeUpdate":true,"Service":{"Service":"web","Port":80}}"""
         );
-        await SyncAsync();
 
-        Assert.Empty(new CatalogView(Host.Store.View).ServicesOf("app"));
+        await Poll.UntilAsync("the instance is gone", () => !new CatalogView(Host.Store.View).ServicesOf("app").Any());
     }
 
     [Theory]
