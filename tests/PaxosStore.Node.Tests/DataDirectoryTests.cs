@@ -62,6 +62,10 @@ public sealed class DataDirectoryTests : IDisposable
         var secondMember = Record.Exception(() => DataDirectory.Open(_path).Dispose());
         Assert.Equal(hasNewIdentity, secondMember is null);
 
+        // A slow copy over the directory reaches the identity after the lock.
+        Replace(DataDirectory.IdentityName);
+        Assert.True(directory.IsReplaced());
+
         void Replace(string name)
         {
             File.WriteAllText(directory.PathOf("new"), "");

@@ -218,7 +218,9 @@ public sealed class Learner
 
         if (_isCatchingUp || _needsSnapshot)
         {
-            _sources.Ping(Peers, now, _effects);
+            // Only unanswered pings end a fetch, and its peer may have been removed meanwhile.
+            var isRemoved = _fetch is not null && !Peers.Contains(_fetch.Peer);
+            _sources.Ping(isRemoved ? Peers.Add(_fetch!.Peer) : Peers, now, _effects);
         }
 
         _fetch?.Tick(now, _effects);

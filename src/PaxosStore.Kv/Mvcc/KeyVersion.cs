@@ -50,8 +50,10 @@ internal sealed class KeyVersion : KeyEntry
     public bool IsTemporary { get; set; }
 
     /// <summary>The memory of the key and the value that a reader has of its own, and so must pay for.</summary>
-    public int CopyBytes => 
-        IsTemporary ? (2 * MemoryFactors.CopyBytes) + Key.Length + (IsLarge ? MemoryFactors.CopyBytes : Value.Length) : 0;
+    public int CopyBytes =>
+        IsTemporary
+            ? (2 * MemoryFactors.CopyBytes) + Key.Length + (IsLarge ? MemoryFactors.CopyBytes : Value.Length)
+            : 0;
 
     /// <summary>Whether it is the newest version of its key, as an event. Only the apply thread uses it.</summary>
     public bool IsNewestEvent { get; set; }

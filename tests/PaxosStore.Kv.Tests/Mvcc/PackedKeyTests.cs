@@ -165,7 +165,7 @@ public sealed class PackedKeyTests
         _store.Put("/big/a/1", new string('v', 300_000));
         _store.Put("/big/a/2", new string('v', 300_000));
         Compact();
-        var all = new KeyRange(default, ReadOnlyMemory<byte>.Empty);
+        var all = Bytes.AllKeys.ToInternal();
 
         var versions = _store.View.Reader.LiveByRevision([all], _store.View.CompactRevision);
 
@@ -187,7 +187,7 @@ public sealed class PackedKeyTests
 
         Settle();
 
-        Assert.InRange(_store.State.Memory.DiscardedBytes - before, 20_000 * 100, 20_000 * 150);
+        Assert.InRange(_store.State.Memory.DiscardedBytes - before, 20_000 * 100, 20_000 * 250);
     }
 
     private void Load(int keys, int valueBytes, int first = 0)

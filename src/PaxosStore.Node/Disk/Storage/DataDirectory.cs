@@ -32,6 +32,7 @@ internal sealed class DataDirectory : IDisposable
     // The directory, and the identity file that this process has last read or written.
     private FileStatus? _claimed;
     private FileStatus? _identityFile;
+    private bool _hasRenewedLock;
     private volatile DirectoryIdentity? _identity;
 
     private DataDirectory(string path)
@@ -169,22 +170,30 @@ internal sealed class DataDirectory : IDisposable
     {
         lock (_gate)
         {
-            if (_isReplaced || !_hasWorkingLock || _lock is null || IsLocked() != false)
+            if (_isReplaced || !_hasWorkingLock || _lock is null)
             {
                 return _isReplaced;
             }
 
-            _isReplaced = IsAnother(Path, _claimed) || IsAnother(PathOf(IdentityName), _identityFile);
+            // A copy over the directory may reach the identity file only after the lock file.
+            if (IsLocked() != false)
+            {
+                return _isReplaced = _hasRenewedLock && IsSame(PathOf(IdentityName), _identityFile) == false;
+            }
+
+            _isReplaced = IsSame(Path, _claimed) != true || IsSame(PathOf(IdentityName), _identityFile) != true;
             if (!_isReplaced)
             {
                 RenewLock(FileMode.Open);
+                _hasRenewedLock = true;
             }
 
             return _isReplaced;
         }
 
-        static bool IsAnother(string path, FileStatus? known) =>
-            known is not { } own || FileStatus.Of(path)?.IsSameFile(own) == false;
+        // Null if there is nothing to compare.
+        static bool? IsSame(string path, FileStatus? known) =>
+            known is { } own ? FileStatus.Of(path)?.IsSameFile(own) : null;
     }
 
     /// <summary>Durably records that the files at the path are not those that the member has written.</summary>
