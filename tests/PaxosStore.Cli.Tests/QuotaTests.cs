@@ -50,7 +50,7 @@ public sealed class QuotaTests : IAsyncLifetime
         (await CtlAsync("quota set /shop/ 8KiB --user root:secret")).AssertSuccess();
         (await CtlAsync($"put /shop/2 {Large} --user shop:secret")).AssertSuccess();
         Assert.Matches(
-            "shop +/shop/ +keys +6.3 KiB of 8 KiB +462 B of 8 KiB",
+            "shop +/shop/ +keys +6.3 KiB of 8 KiB +168 B of 8 KiB",
             (await CtlAsync("quota list --user root:secret")).Output
         );
     }

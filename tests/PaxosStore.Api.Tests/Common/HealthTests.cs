@@ -115,7 +115,7 @@ public sealed class HealthTests : IAsyncLifetime
 
     [Theory]
     [InlineData(900, 1, "takes 1.1 KiB of its quota of 1.2 KiB")]
-    [InlineData(0, 3, "takes 615 B of its memory quota of 700 B")]
+    [InlineData(0, 3, "takes 174 B of its memory quota of 200 B")]
     public async Task A_prefix_near_its_quota_is_a_problem_that_names_it_only_to_root(int bytes, int keys, string text)
     {
         await _api.Client.Quotas.SetAsync(
@@ -124,7 +124,7 @@ public sealed class HealthTests : IAsyncLifetime
                 Prefix = "app/",
                 Application = "shop",
                 LimitBytes = 1_200,
-                MemoryLimitBytes = 700,
+                MemoryLimitBytes = 200,
             }
         );
         for (var i = 0; i < keys; i++)
