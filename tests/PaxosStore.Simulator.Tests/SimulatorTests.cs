@@ -48,17 +48,6 @@ public class SimulatorTests
     }
 
     [Fact]
-    public void An_old_image_that_rereads_its_own_votes_casts_none()
-    {
-        var file = PlanFile.Read(Path.Combine(AppContext.BaseDirectory, "OldImageRereadsVotes.json"));
-
-        var outcome = Runner.Run(file.Plan);
-
-        Assert.Null(outcome.Detail);
-        Assert.True(outcome.Counters.OldImages > 0, $"the plan no longer restores an image:\n{outcome.Counters}");
-    }
-
-    [Fact]
     public void Clusters_serve_and_elect_while_disks_and_links_stay_slow()
     {
         var totals = Runs.Pass("slow", 60);

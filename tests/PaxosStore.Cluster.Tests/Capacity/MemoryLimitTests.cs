@@ -14,6 +14,9 @@ namespace PaxosStore.Cluster.Tests.Capacity;
 public class MemoryLimitTests(ITestOutputHelper output)
 {
     private const long LimitMegabytes = 512;
+
+    // The sizing guide tells operators that one delete may take about a quarter of the keys.
+    private const int DeletedParts = 5;
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
 
     /// <summary>Empty values give the most versions, and 256 bytes are the most that a value keeps in memory.</summary>
@@ -46,7 +49,15 @@ public class MemoryLimitTests(ITestOutputHelper output)
             member.Start();
             await cluster.WaitServingAsync(member, Timeout);
             var all = new DeleteRangeRequest { Key = Key(0), RangeEnd = Key(int.MaxValue) };
-            var deleted = await kv.DeleteRangeAsync(all, deadline: MemberClient.Within(Timeout));
+            var refusal = await Assert.ThrowsAsync<RpcException>(() => kv.DeleteRangeAsync(all).ResponseAsync);
+            Assert.Contains("split it", refusal.Status.Detail, StringComparison.Ordinal);
+            var deleted = 0L;
+            for (var part = 1; part <= DeletedParts; part++)
+            {
+                var next = new DeleteRangeRequest { Key = Key(0), RangeEnd = Key(keys / DeletedParts * part) };
+                deleted += (await kv.DeleteRangeAsync(next, deadline: MemberClient.Within(Timeout))).Deleted;
+            }
+
             await kv.PutAsync(new PutRequest { Key = Key(0), Value = value }, deadline: MemberClient.Within(Timeout));
 
             var peakAfterRestart = GetPeakMegabytes(member);
@@ -55,7 +66,7 @@ public class MemoryLimitTests(ITestOutputHelper output)
                 $"limit {LimitMegabytes} MB: refused after {keys} keys of {valueBytes} bytes, peak {peakWhenFull} MB; "
                     + $"peak {peakAfterRestart} MB after a restart and a delete of all"
             );
-            Assert.Equal(keys, deleted.Deleted);
+            Assert.Equal(keys, deleted);
             Assert.InRange(Math.Max(peakWhenFull, peakAfterRestart), 1, LimitMegabytes);
         });
     }

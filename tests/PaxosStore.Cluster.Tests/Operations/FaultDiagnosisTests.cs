@@ -38,6 +38,7 @@ public sealed class FaultDiagnosisTests(ITestOutputHelper output)
             ],
             Healthy
         ),
+        ([Fault("damage", "n3", 2_000)], Healthy),
         (
             [Fault("pause", "n2"), Fault("isolate", "n4")],
             new(

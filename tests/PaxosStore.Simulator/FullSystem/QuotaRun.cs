@@ -84,7 +84,7 @@ internal sealed class QuotaRun(ulong seed, Trace trace) : IRun
         switch (_random.Below(60))
         {
             case < 6:
-                var limit = new Footprint(_random.Below(4_000), _random.Below(3_000));
+                var limit = new Footprint(_random.Below(4_000), _random.Below(1_500));
                 Apply(new QuotaSetCommand(new PrefixQuota(space, prefix, "", limit)));
                 break;
             case < 8:
