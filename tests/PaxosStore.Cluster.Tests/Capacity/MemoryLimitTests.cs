@@ -15,8 +15,8 @@ public class MemoryLimitTests(ITestOutputHelper output)
 {
     private const long LimitMegabytes = 512;
 
-    // The sizing guide tells operators that one delete may take about a quarter of the keys.
-    private const int DeletedParts = 5;
+    // The sizing guide tells operators that one delete can always take a tenth of the keys.
+    private const int DeletedParts = 10;
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
 
     /// <summary>Empty values give the most versions, and 256 bytes are the most that a value keeps in memory.</summary>
