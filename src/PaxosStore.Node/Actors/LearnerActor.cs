@@ -68,7 +68,11 @@ internal sealed partial class LearnerActor(
             case Tick:
                 Perform(driver.Tick(clock.Now));
                 checksums.Tick(clock.Elapsed);
-                applier.Tick();
+                if (applier.Tick() is { } trimmed)
+                {
+                    routes.Forward(trimmed, Role.Facade);
+                }
+
                 break;
         }
 

@@ -158,19 +158,26 @@ internal sealed class LogApplier(
         return new StateInstalled(View);
     }
 
-    /// <summary>Trims the history, so that an idle store also shrinks.</summary>
-    public void Tick()
+    /// <summary>Trims the history and packs keys, so that an idle store also shrinks.</summary>
+    /// <returns>
+    /// The news for the facade, or null. The facade would otherwise answer reads from the view of the last batch. Its
+    /// keys no longer follow a value that moves once they are packed, so those reads would fail until the next write.
+    /// </returns>
+    public AppliedBatch? Tick()
     {
-        if (TrimHistory(state))
-        {
-            applied.Publish(applied.Value with { View = View });
-        }
-
         if (state.CancelledPins > _loggedPins)
         {
             _loggedPins = state.CancelledPins;
             log.PinCancelled(state.Memory.CapacityBytes);
         }
+
+        if (!TrimHistory(state))
+        {
+            return null;
+        }
+
+        applied.Publish(applied.Value with { View = View });
+        return new AppliedBatch(View, Commands: []);
     }
 
     /// <summary>Logs a slot that takes long to apply. Any thread may call it.</summary>

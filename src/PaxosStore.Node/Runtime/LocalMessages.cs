@@ -5,7 +5,7 @@ using PaxosStore.Kv.Machine;
 
 namespace PaxosStore.Node.Runtime;
 
-/// <summary>The state machine has applied a batch of the log.</summary>
+/// <summary>The state machine has applied a batch of the log, or has a new view without any command.</summary>
 internal sealed record AppliedBatch(KvView View, IReadOnlyList<AppliedCommand> Commands)
     : INoSerializationVerificationNeeded;
 

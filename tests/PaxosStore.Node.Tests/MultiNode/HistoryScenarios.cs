@@ -133,6 +133,21 @@ public class HistoryScenarios
     }
 
     [Fact]
+    public async Task An_idle_member_reads_a_value_that_has_moved_since_its_key_was_packed()
+    {
+        var value = new string('v', 1_000);
+        await using var cluster = await InProcessCluster.FormAsync("", "a");
+        await cluster.PutAsync("a", "kept", value);
+        await cluster.PutAsync("a", "other", "");
+        var file = Assert.Single(Directory.GetFiles(Path.Combine(cluster.DirectoryOf("a"), "values")));
+
+        await cluster.ExecuteAsync("a", new EraseHistoryCommand());
+
+        await cluster.EventuallyAsync("the value has left its file", () => !File.Exists(file));
+        Assert.Equal(value, await cluster.GetOnceAsync("a", "kept"));
+    }
+
+    [Fact]
     public async Task The_history_expires()
     {
         await using var cluster = await InProcessCluster.FormAsync("history-retention = 1s", "a");

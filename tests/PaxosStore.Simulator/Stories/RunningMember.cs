@@ -169,7 +169,7 @@ internal sealed class RunningMember
         Perform(_rules.Acceptor.Tick(Now));
         Perform(_rules.Learner.Tick(Now));
         _rules.Checksums.Tick(Now.Elapsed);
-        _applier.Tick();
+        StepFacade(_applier.Tick());
         CompareChecksums();
         StepFacade(Tick.Instance);
         if (!_site.Defects.KeepsClients && _outages.Tick(Now.Elapsed))
