@@ -1,4 +1,3 @@
-using System.Security.Cryptography;
 using Microsoft.Extensions.Logging.Abstractions;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Keys;
@@ -7,6 +6,7 @@ using PaxosStore.Platform;
 using PaxosStore.Platform.Options;
 using PaxosStore.Sql;
 using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
 using static System.StringComparison;
 
 namespace PaxosStore.Cli.Tests;
@@ -32,7 +32,7 @@ public sealed class RecoverTests : IDisposable
     public async Task A_confirmed_recovery_keeps_the_old_directory_as_it_is()
     {
         var old = await WriteAsync();
-        var before = HashFiles(Data);
+        var before = DataFiles.HashFiles(Data);
         (await Run.Async(Recover)).AssertFailure(Ctl.Usage, "to continue, add --i-accept-data-loss");
         (await Run.WithAsync([], "yes\n", Recover)).AssertFailure(Ctl.Failure, "no changes were made");
         (await Run.Async([.. Confirmed, "--revision-bump=0"])).AssertFailure(Ctl.Usage, "--revision-bump");
@@ -46,7 +46,7 @@ public sealed class RecoverTests : IDisposable
         await using var member = await StartAsync(Data);
         Assert.True(member.Status.Observe().Own.Generation.IsLaterThan(old.Generation));
         Assert.Equal((old.State!.Revision + 500, "v"), (member.Store.View.Revision, Read(member)));
-        Assert.Equal(before, HashFiles($"{Data}.before-recovery-1"));
+        Assert.Equal(before, DataFiles.HashFiles($"{Data}.before-recovery-1"));
     }
 
     [Fact]
@@ -134,14 +134,6 @@ public sealed class RecoverTests : IDisposable
         await File.WriteAllTextAsync(Path.Combine(Data, DataFileNames.Fenced), "cluster b is a later generation\n");
         (await Run.Async(Confirmed)).AssertFailure(Ctl.Failure, "cluster b is a later generation");
     }
-
-    private static string[] HashFiles(string directory) =>
-        [
-            .. Directory
-                .GetFiles(directory, "*", SearchOption.AllDirectories)
-                .Order()
-                .Select(file => Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(file)))),
-        ];
 
     private static string? Read(PaxosMember member) =>
         Testing.Commands.Text(member.Store.View.Range(Testing.Commands.Range("k")));

@@ -17,7 +17,7 @@ internal static class RawAttack
 
     /// <summary>The first bytes that a member sends to another.</summary>
     public static byte[] PeerPreface { get; } =
-    [.. "PaxosStore/1"u8, .. CreatePeerHeader(8, Crc32C.Compute("PaxosStore/1attacker"u8)), .. "attacker"u8];
+    [.. "PaxosPeer/1A"u8, .. CreatePeerHeader(8, Crc32C.Compute("PaxosPeer/1Aattacker"u8)), .. "attacker"u8];
 
     /// <summary>Returns a valid header of a frame between members.</summary>
     public static byte[] CreatePeerHeader(int length, uint payloadChecksum = 0)

@@ -22,8 +22,8 @@ public sealed class FrozenTextTests
     public void A_file_keeps_its_name(string expected, string name) => Assert.Equal(expected, name);
 
     [Theory]
-    [InlineData("format=1\ndirectory=ab\nbootstrap-digest=\noutdated=False\nchecksum=efc18c30\n", false)]
-    [InlineData("format=1\ndirectory=ab\nbootstrap-digest=cd\noutdated=True\nchecksum=063dde8e\n", true)]
+    [InlineData("format=2\ndirectory=ab\nbootstrap-digest=\noutdated=False\nchecksum=cbbaab3c\n", false)]
+    [InlineData("format=2\ndirectory=ab\nbootstrap-digest=cd\noutdated=True\nchecksum=4b5a6a79\n", true)]
     public void The_joining_file_keeps_its_text(string text, bool hasAllFields)
     {
         var joining = hasAllFields ? new JoiningDirectory(0xab, 0xcd, IsOutdated: true) : new JoiningDirectory(0xab);
@@ -36,7 +36,7 @@ public sealed class FrozenTextTests
     public void The_identity_of_a_member_with_a_database_keeps_its_text()
     {
         var text = """
-            format=1
+            format=2
             feature-level=1
             cluster=74866842f387bd49
             store=74866842f387bd49
@@ -56,7 +56,7 @@ public sealed class FrozenTextTests
             joined-at=0
             start=GjIIARIuEEAaKgkVv5CriDfCThoWaHR0cDovLzEyNy4wLjAuMToxMTk1MCGTVU9If98kRQ==
             former-journals=acceptor-1-2-3-4=56
-            checksum=ec28778d
+            checksum=9929b0dc
 
             """.ReplaceLineEndings("\n");
 
@@ -96,8 +96,8 @@ public sealed class FrozenTextTests
     }
 
     [Theory]
-    [InlineData("PaxosStore/?", "00000000514337CA7863A8AC", "080000008EB771765A64413B0700000000000000")]
-    [InlineData("PaxosStore/G", "00000000934F7631C3D614CA", "00000000000000008AB2288C")]
+    [InlineData("PaxosPeer/1?", "00000000FD360E93A994382E", "080000008EB771765A64413B0700000000000000")]
+    [InlineData("PaxosPeer/1G", "000000003F3A4F6812218448", "00000000000000008AB2288C")]
     public void A_preface_keeps_its_text_and_its_answer(string preface, string rest, string answer)
     {
         byte[] sent = [.. Encoding.ASCII.GetBytes(preface), .. Convert.FromHexString(rest)];
@@ -108,5 +108,18 @@ public sealed class FrozenTextTests
         Assert.Null(PeerPreface.Read(connection, ownProcess: 7, greeting => greeting));
 
         Assert.Equal(answer, Convert.ToHexString(connection.ToArray().AsSpan(sent.Length)));
+    }
+
+    [Theory]
+    [InlineData("PaxosStore/1")]
+    [InlineData("PaxosStore/?")]
+    [InlineData("PaxosStore/G")]
+    public void A_peer_from_before_the_first_version_gets_no_answer(string preface)
+    {
+        using var connection = new MemoryStream(Encoding.ASCII.GetBytes(preface), writable: false);
+
+        var error = Assert.Throws<IOException>(() => PeerPreface.Read(connection, ownProcess: 7, greeting => greeting));
+
+        Assert.Contains("a build from before 0.1.0", error.Message, StringComparison.Ordinal);
     }
 }

@@ -30,30 +30,38 @@ public sealed class StoredFormatTests
             Assert.Fail($"The latest level had no fixture. Commit {latest}.");
         }
 
-        foreach (var archive in Directory.GetFiles(Fixtures))
+        foreach (var archive in Directory.GetFiles(Fixtures, "level-*.zip"))
         {
             await AllApisCluster.RunAsync(1, [], async member =>
             {
-                var fixture = Path.Combine(member.Cluster.Directory, "fixture");
-                await ZipFile.ExtractToDirectoryAsync(archive, fixture);
-                Wipe(member);
-                Directory.Move(Path.Combine(fixture, "data"), member.Process.DataDirectory);
+                var fixture = await InstallAsync(archive, member);
                 await AssertDataAsync(member, hasLeases: true);
                 Assert.Contains("snapshot loaded", member.Process.LogSinceStart, StringComparison.Ordinal);
                 var history = await PaxosctlAsync("--endpoints", member.Process.ClientUrl, "history", "changed");
                 Assert.Contains("compacted value", history, StringComparison.Ordinal);
 
                 Wipe(member);
-                await AssertRestoresAsync(member, Path.Combine(fixture, "backup.snapshot"));
-
-                var encrypted = Assert.Single(Directory.GetFiles(fixture, "*.age"));
-                var keyFile = Path.Combine(fixture, "backup.key");
-                await AssertSignedAsync(encrypted, keyFile);
-                Wipe(member);
-                await AssertRestoresAsync(member, encrypted, "--identity", keyFile);
+                await AssertBackupsRestoreAsync(member, fixture);
             });
         }
     }
+
+    [Fact]
+    public Task A_directory_from_before_the_first_version_is_refused_and_its_backups_restore() =>
+        AllApisCluster.RunAsync(1, [], async member =>
+        {
+            var fixture = await InstallAsync(Path.Combine(Fixtures, "before-0.1.0.zip"), member);
+            var before = DataFiles.HashFiles(member.Process.DataDirectory);
+
+            member.Process.Start();
+
+            Assert.NotEqual(0, await member.Process.WaitExitAsync(AllApisCluster.Timeout));
+            Assert.Contains("restore the backup", member.Process.LogSinceStart, StringComparison.Ordinal);
+            Assert.Equal(before, DataFiles.HashFiles(member.Process.DataDirectory));
+
+            Directory.Delete(member.Process.DataDirectory, recursive: true);
+            await AssertBackupsRestoreAsync(member, fixture);
+        });
 
     [Fact]
     public async Task A_scheduled_backup_restores_the_data_of_all_apis()
@@ -113,6 +121,27 @@ public sealed class StoredFormatTests
         var name = new BackupName(time, revision, digest);
         var address = name.Sign(BucketFolder, encrypted.Length, [BackupSigningKey.Of(key)]);
         await File.WriteAllBytesAsync(Path.Combine(directory, address.Name), encrypted);
+    }
+
+    /// <summary>Gives a stopped member the directory of an archive, and returns the folder with its backups.</summary>
+    private static async Task<string> InstallAsync(string archive, AllApisCluster member)
+    {
+        var fixture = Path.Combine(member.Cluster.Directory, "fixture");
+        await ZipFile.ExtractToDirectoryAsync(archive, fixture);
+        Wipe(member);
+        Directory.Move(Path.Combine(fixture, "data"), member.Process.DataDirectory);
+        return fixture;
+    }
+
+    private static async Task AssertBackupsRestoreAsync(AllApisCluster member, string fixture)
+    {
+        await AssertRestoresAsync(member, Path.Combine(fixture, "backup.snapshot"));
+
+        var encrypted = Assert.Single(Directory.GetFiles(fixture, "*.age"));
+        var keyFile = Path.Combine(fixture, "backup.key");
+        await AssertSignedAsync(encrypted, keyFile);
+        Wipe(member);
+        await AssertRestoresAsync(member, encrypted, "--identity", keyFile);
     }
 
     private static async Task AssertSignedAsync(string encrypted, string keyFile)

@@ -29,7 +29,7 @@ internal sealed class LinkDamage(TimeSpan interval, FaultCounts counts, int seed
     public bool SparesMessages { get; set; }
 
     /// <summary>Returns whether the first chunk of a connection begins an exchange of greetings.</summary>
-    public static bool IsGreeting(byte[] first) => first.AsSpan().StartsWith("PaxosStore/G"u8);
+    public static bool IsGreeting(byte[] first) => first.AsSpan().StartsWith("PaxosPeer/1G"u8);
 
     /// <summary>Damages a chunk in place, if it is its turn.</summary>
     public void Apply(byte[] chunk, bool isGreeting)

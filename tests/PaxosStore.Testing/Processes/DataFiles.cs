@@ -1,3 +1,5 @@
+using System.Security.Cryptography;
+
 namespace PaxosStore.Testing.Processes;
 
 /// <summary>Inspects and damages the files of a data directory from outside.</summary>
@@ -17,6 +19,16 @@ internal static class DataFiles
 
         return total;
     }
+
+    /// <summary>Returns the relative path and the hash of each file below a directory.</summary>
+    public static string[] HashFiles(string directory) =>
+        [
+            .. Directory
+                .GetFiles(directory, "*", SearchOption.AllDirectories)
+                .Order(StringComparer.Ordinal)
+                .Select(file => (Name: Path.GetRelativePath(directory, file), Bytes: File.ReadAllBytes(file)))
+                .Select(file => $"{file.Name} {Convert.ToHexString(SHA256.HashData(file.Bytes))}"),
+        ];
 
     /// <summary>Returns the newest file of a member's folder, such as <c>journal</c>.</summary>
     public static string Newest(string dataDirectory, string folder) =>

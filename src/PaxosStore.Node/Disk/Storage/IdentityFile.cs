@@ -15,7 +15,9 @@ namespace PaxosStore.Node.Disk.Storage;
 /// </summary>
 internal static class IdentityFile
 {
-    private const string Format = "1";
+    // Builds before 0.1.0 wrote format 1. Some of their commands had other results, so a replay of their journals would
+    // lead to another state than their clients have seen.
+    private const string Format = "2";
     private const string ChecksumKey = "checksum=";
 
     /// <summary>Returns the text for an identity.</summary>

@@ -11,9 +11,9 @@ internal static class PeerPreface
 {
     private const int MaxPayloadBytes = 64 << 10;
 
-    private static readonly byte[] Association = "PaxosStore/1"u8.ToArray();
-    private static readonly byte[] LivenessCheck = "PaxosStore/?"u8.ToArray();
-    private static readonly byte[] Greetings = "PaxosStore/G"u8.ToArray();
+    private static readonly byte[] Association = "PaxosPeer/1A"u8.ToArray();
+    private static readonly byte[] LivenessCheck = "PaxosPeer/1?"u8.ToArray();
+    private static readonly byte[] Greetings = "PaxosPeer/1G"u8.ToArray();
 
     /// <summary>Asks for an association.</summary>
     /// <param name="stream">The connection.</param>
@@ -63,6 +63,14 @@ internal static class PeerPreface
         if (text.SequenceEqual(Association))
         {
             return DecodeProcess(ReadFrame(stream, text));
+        }
+
+        if (text.StartsWith("PaxosStore/"u8))
+        {
+            throw new IOException(
+                "the caller runs a build from before 0.1.0, which can't be in one cluster with this version; save a "
+                    + "backup with that build, and restore it into a new cluster"
+            );
         }
 
         // No other program sends a text that is almost ours.

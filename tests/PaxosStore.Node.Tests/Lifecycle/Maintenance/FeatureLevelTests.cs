@@ -1,8 +1,8 @@
-using System.Security.Cryptography;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Lifecycle.Startup;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Node.Tests.Lifecycle.Maintenance;
 
@@ -83,10 +83,10 @@ public sealed class FeatureLevelTests
         Assert.All(restarts, restart => Assert.Equal("value", cluster.Local("a", $"{restart.Name}{restart.Level}")));
 
         await cluster.StopAsync("b");
-        var files = HashFiles(cluster.DirectoryOf("b"));
+        var files = DataFiles.HashFiles(cluster.DirectoryOf("b"));
         var refusal = Assert.Throws<MemberStartupException>(() => cluster.Start("b", Names, adjust: Version(Old)));
         Assert.Contains($"needs feature level {New}", refusal.Message, StringComparison.Ordinal);
-        Assert.Equal(files, HashFiles(cluster.DirectoryOf("b")));
+        Assert.Equal(files, DataFiles.HashFiles(cluster.DirectoryOf("b")));
     }
 
     [Fact]
@@ -170,11 +170,6 @@ public sealed class FeatureLevelTests
         cluster.EventuallyAsync($"the cluster is at level {level}", () =>
             cluster.Members.All(member => member.Store.View.Cluster.Settings.FeatureLevel == level)
         );
-
-    private static Dictionary<string, string> HashFiles(string directory) =>
-        Directory
-            .GetFiles(directory, "*", SearchOption.AllDirectories)
-            .ToDictionary(file => file, file => Convert.ToHexString(SHA256.HashData(File.ReadAllBytes(file))));
 
     /// <summary>A command of the new level. It enters the log as the command that it wraps.</summary>
     private sealed record NewCommand(KvCommand Inner) : KvCommand

@@ -144,7 +144,7 @@ internal static class DiskDamage
                 File.WriteAllBytes(file, bytes);
                 break;
             default:
-                SetIdentityField(Path.GetDirectoryName(file)!, "format", 2);
+                SetIdentityField(Path.GetDirectoryName(file)!, "format", 3);
                 break;
         }
     }

@@ -5,6 +5,7 @@ using PaxosStore.Node.Disk.Journal;
 using PaxosStore.Node.Disk.Storage;
 using PaxosStore.Node.Lifecycle.Startup;
 using PaxosStore.Sql;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Node.Tests.Lifecycle.Startup;
 
@@ -417,7 +418,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
         var count = await _cluster.FillUntilTruncatedAsync("a");
         await _cluster.StopAsync("a");
         File.Delete(Path.Combine(Home, "identity"));
-        var old = HashFiles(Home);
+        var old = DataFiles.HashFiles(Home);
 
         var kept = await RequestRecoveryAsync();
         await StartAsync();
@@ -427,10 +428,7 @@ public sealed class StartupTests : IAsyncLifetime, IAsyncDisposable
             Assert.Equal($"{i}", _cluster.Local("a", $"k{i}"));
         }
 
-        Assert.Equal(old, HashFiles(kept));
-
-        static string[] HashFiles(string directory) =>
-            [.. Directory.GetFiles(directory, "*", SearchOption.AllDirectories).Order().Select(DiskDamage.Hash)];
+        Assert.Equal(old, DataFiles.HashFiles(kept));
     }
 
     [Fact]

@@ -66,7 +66,7 @@ public sealed class PeerHandshakeTests : IDisposable
 
         await using var stream = new SslStream(caller.GetStream());
         using var certificate = _other.Issue("peer").Load();
-        var preface = new byte["PaxosStore/G".Length];
+        var preface = new byte["PaxosPeer/1G".Length];
         var hangUp = await Record.ExceptionAsync(async () =>
         {
             await stream.AuthenticateAsServerAsync(
@@ -81,7 +81,7 @@ public sealed class PeerHandshakeTests : IDisposable
         });
 
         // Only a greeting, which fencing needs, may go to a peer whose certificate is not trusted.
-        Assert.True(hangUp is not null || "PaxosStore/G"u8.SequenceEqual(preface));
+        Assert.True(hangUp is not null || "PaxosPeer/1G"u8.SequenceEqual(preface));
     }
 
     private MemberSettings Settings()
