@@ -139,6 +139,7 @@ public class HistoryScenarios
         await using var cluster = await InProcessCluster.FormAsync("", "a");
         await cluster.PutAsync("a", "kept", value);
         await cluster.PutAsync("a", "other", "");
+        await cluster["a"].Admin.DefragmentAsync(cluster.End);
         var file = Assert.Single(Directory.GetFiles(Path.Combine(cluster.DirectoryOf("a"), "values")));
 
         await cluster.ExecuteAsync("a", new EraseHistoryCommand());

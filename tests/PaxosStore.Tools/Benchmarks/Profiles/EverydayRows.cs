@@ -13,8 +13,8 @@ internal static class EverydayRows
     [
         new("start, CPU s", sample => sample.StartCpuSeconds),
         new("idle, % of a core", sample => sample.IdleCpuShare * 100),
-        new("idle, resident MB", sample => sample.Idle.ResidentBytes / 1e6),
         new("idle, private MB", sample => sample.Idle.PrivateBytes / 1e6),
+        new("idle, resident MB", sample => sample.Idle.ResidentBytes / 1e6),
         new("20 writes per s, % of a core", sample => sample.Light.CpuMicroseconds * sample.Light.PerSecond / 1e4),
         new("20 writes per s, p50 ms", sample => sample.Light.P50),
         new("20 writes per s, p99 ms", sample => sample.Light.P99),
