@@ -72,6 +72,9 @@ public sealed record SequenceResult(ImmutableArray<KvResult> Results) : KvResult
     public override int RecordCount => Results.Sum(result => result.RecordCount);
 
     /// <inheritdoc/>
+    public override long CopyBytes => Results.Sum(result => result.CopyBytes);
+
+    /// <inheritdoc/>
     public override KvResult Load(ILoadedValues values) =>
         this with
         {

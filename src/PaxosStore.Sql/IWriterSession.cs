@@ -30,6 +30,9 @@ internal interface IWriterSession : IDisposable
     /// <summary>Throws if the session has ended. Returns the settings that can lose commits, or null.</summary>
     Task<string?> CheckAsync();
 
+    /// <summary>Throws if the database has confirmed a commit of this session that it may yet lose.</summary>
+    void RequireDurableCommits() { }
+
     /// <summary>Says what a failure of the connection means for the member.</summary>
     DatabaseError Describe(Exception failure);
 

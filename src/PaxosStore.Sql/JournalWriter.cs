@@ -220,6 +220,7 @@ internal sealed class JournalWriter(SqlStorage storage, IWriterSession session, 
             }
 
             await work().ConfigureAwait(false);
+            session.RequireDurableCommits();
         }
     }
 

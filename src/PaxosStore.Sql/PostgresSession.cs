@@ -52,6 +52,7 @@ internal sealed class PostgresSession(string connectionString, string table) : I
     private NpgsqlConnection? _connection;
     private string? _locked;
     private int _backend;
+    private bool _hasSkippedReplica;
     private (int Backend, DateTime QueryStart)? _holder;
 
     public DbConnection Connection => _connection ?? throw new InvalidOperationException("The session is closed.");
@@ -108,6 +109,18 @@ internal sealed class PostgresSession(string connectionString, string table) : I
     }
 
     /// <summary>
+    /// If somebody cancels a commit's wait for a synchronous replica, PostgreSQL reports success and only adds a warning.
+    /// The vote would leave, and a failover could lose it. The next session waits for the replica again.
+    /// </summary>
+    public void RequireDurableCommits()
+    {
+        if (_hasSkippedReplica)
+        {
+            throw new SessionException("somebody has cancelled the wait for its synchronous replica", mayPass: true);
+        }
+    }
+
+    /// <summary>
     /// Any error may pass, because the next session finds out what has arrived. An operator can also mend a full disk,
     /// a password or a privilege while the member runs.
     /// </summary>
@@ -147,12 +160,16 @@ internal sealed class PostgresSession(string connectionString, string table) : I
             CancellationTimeout = -1,
         };
         _connection = new NpgsqlConnection(settings.ConnectionString);
+        _hasSkippedReplica = false;
+        _connection.Notice += (_, e) => _hasSkippedReplica |= e.Notice.Routine == "SyncRepWaitForLSN";
         await _connection.OpenAsync().ConfigureAwait(false);
 
         // A truncation has more time for its work, but all votes wait while it waits for a lock.
         var limitWaits = $"SET lock_timeout = '{TimeoutSeconds}s'";
         await _connection
-            .ExecuteAsync($"{EndIfSilent}; {limitWaits}; {DurableCommits}; {FastWrites}")
+            .ExecuteAsync(
+                $"{EndIfSilent}; {limitWaits}; SET client_min_messages = warning; {DurableCommits}; {FastWrites}"
+            )
             .ConfigureAwait(false);
     }
 

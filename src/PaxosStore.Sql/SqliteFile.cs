@@ -19,11 +19,12 @@ internal static class SqliteFile
     /// </list>
     /// </remarks>
     public const string Settings =
-        "PRAGMA busy_timeout = 2000; PRAGMA synchronous = EXTRA; PRAGMA fullfsync = ON; PRAGMA secure_delete = ON";
+        $"{WaitForLocks}; PRAGMA synchronous = EXTRA; PRAGMA fullfsync = ON; PRAGMA secure_delete = ON";
 
     /// <summary>SQLITE_BUSY: another connection holds a lock.</summary>
     public const int Busy = 5;
 
+    private const string WaitForLocks = "PRAGMA busy_timeout = 2000";
     private const string NoFile = "--storage-connection names no SQLite file: set it to Data Source=<file>";
 
     /// <summary>Returns whether the member has yet to create the file. Opening the file would create it.</summary>
@@ -60,12 +61,24 @@ internal static class SqliteFile
     /// <summary>
     /// Moves the write-ahead log into the file, and cuts the log to nothing. Until then, both still hold deleted rows.
     /// </summary>
+    /// <remarks>
+    /// All votes wait meanwhile, and a backup program may read for hours. So it waits for readers much less than an
+    /// election timeout, and its caller tries again later.
+    /// </remarks>
     /// <exception cref="SqliteException">Another connection still reads the former rows.</exception>
     public static async Task EmptyLogAsync(DbConnection connection)
     {
-        if (await connection.QueryAsync("PRAGMA wal_checkpoint(TRUNCATE)").ConfigureAwait(false) is not [[0L, ..]])
+        await connection.ExecuteAsync("PRAGMA busy_timeout = 100").ConfigureAwait(false);
+        try
         {
-            throw new SqliteException("another connection keeps the deleted rows in SQLite's files", Busy);
+            if (await connection.QueryAsync("PRAGMA wal_checkpoint(TRUNCATE)").ConfigureAwait(false) is not [[0L, ..]])
+            {
+                throw new SqliteException("another connection keeps the deleted rows in SQLite's files", Busy);
+            }
+        }
+        finally
+        {
+            await connection.ExecuteAsync(WaitForLocks).ConfigureAwait(false);
         }
     }
 

@@ -1,3 +1,5 @@
+using Microsoft.AspNetCore.Http;
+
 namespace PaxosStore.Api.Consul.Agent;
 
 /// <summary>Applies a program's change to the catalog, if a server answers, and then to the host's state.</summary>
@@ -7,7 +9,8 @@ internal sealed class HostWriter(HostStore host, ServerClient client, SyncLoop s
 
     /// <summary>
     /// Makes a change. If the servers refuse it, the program gets their error and nothing changes. If no server
-    /// answers, the change takes effect on this host, and a later sync writes it to the catalog.
+    /// answers, the change takes effect on this host, and a later sync writes it to the catalog. So does a withdrawal
+    /// that the store can't take: a full store must not keep traffic on a service that is shutting down.
     /// </summary>
     /// <param name="write">The change in the catalog.</param>
     /// <param name="change">Checks the caller's rights, and returns the next state. It may run more than once.</param>
@@ -21,8 +24,7 @@ internal sealed class HostWriter(HostStore host, ServerClient client, SyncLoop s
             var before = host.Current;
             if (!ReferenceEquals(change(before), before))
             {
-                await client.TryPutAsync(write.Path, write.Body, write.By, client.Shorten(Patience), aborted);
-                host.Commit(change, mayGrow: write.IsRegistration, write.IsWithdrawal);
+                await PutAndCommitAsync(write, change, aborted);
             }
         }
         finally
@@ -38,5 +40,30 @@ internal sealed class HostWriter(HostStore host, ServerClient client, SyncLoop s
         await synced
             .WaitAsync(client.Shorten(Patience), time, aborted)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    private async Task PutAndCommitAsync(
+        CatalogWrite write,
+        Func<HostState, HostState> change,
+        CancellationToken aborted
+    )
+    {
+        string? refusal = null;
+        try
+        {
+            await client.TryPutAsync(write.Path, write.Body, write.By, client.Shorten(Patience), aborted);
+        }
+        catch (ConsulException e) when (write.IsWithdrawal && e.Status >= StatusCodes.Status500InternalServerError)
+        {
+            refusal = e.Message;
+        }
+
+        host.Commit(change, mayGrow: write.IsRegistration, write.IsWithdrawal);
+        if (refusal is not null)
+        {
+            throw ConsulException.ServerError(
+                $"{refusal}; the change is in effect on this host, but not in the catalog"
+            );
+        }
     }
 }

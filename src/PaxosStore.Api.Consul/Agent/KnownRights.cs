@@ -19,6 +19,9 @@ internal sealed class KnownRights
 {
     private const string FileName = "rights.json";
 
+    // Each token has its own copy of its policies' rules.
+    private const int MaxGrants = 50_000;
+
     // A load balancer gives a health check two seconds by default.
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(1);
 
@@ -37,7 +40,7 @@ internal sealed class KnownRights
     // By digest, with the most recently used token last.
     private readonly OrderedDictionary<string, TokenRights> _tokens;
     private bool _isOpen;
-    private byte[] _saved = [];
+    private SavedRights? _saved;
 
     /// <exception cref="IOException">The saved rights are unreadable.</exception>
     public KnownRights(
@@ -132,14 +135,16 @@ internal sealed class KnownRights
     {
         lock (_diskGate)
         {
-            var content = JsonSerializer.SerializeToUtf8Bytes(Capture(), SavedJson.Default.SavedRights);
+            var rights = Capture();
+            if (_saved?.IsOpen == rights.IsOpen && ListVersions(_saved).SequenceEqual(ListVersions(rights)))
+            {
+                return;
+            }
+
             try
             {
-                if (!content.AsSpan().SequenceEqual(_saved))
-                {
-                    _directory.Write(FileName, content);
-                    _saved = content;
-                }
+                _directory.Write(FileName, JsonSerializer.SerializeToUtf8Bytes(rights, SavedJson.Default.SavedRights));
+                _saved = rights;
             }
             catch (Exception e) when (AgentDirectory.IsFailure(e))
             {
@@ -149,18 +154,17 @@ internal sealed class KnownRights
                 }
             }
         }
+
+        static IEnumerable<(string, string)> ListVersions(SavedRights rights) =>
+            rights.Tokens.Select(token => (token.Key, token.Value.Version));
     }
 
-    /// <summary>Leaves out the versions and the order of use, so that only new rights change the result.</summary>
+    /// <summary>Leaves out the order of use, so that only new rights change the result.</summary>
     private SavedRights Capture()
     {
         lock (_gate)
         {
-            var tokens = _tokens.OrderBy(token => token.Key, StringComparer.Ordinal);
-            return new SavedRights(
-                _isOpen,
-                tokens.ToDictionary(token => token.Key, token => token.Value with { Version = "" })
-            );
+            return new SavedRights(_isOpen, _tokens.OrderBy(token => token.Key, StringComparer.Ordinal).ToDictionary());
         }
     }
 
@@ -230,8 +234,10 @@ internal sealed class KnownRights
         }
 
         _tokens[digest] = rights;
-        if (_tokens.Count > AgentProtocol.MaxKnownTokens)
+        var grants = _tokens.Values.Sum(known => known.Grants.Length);
+        while (_tokens.Count > AgentProtocol.MaxKnownTokens || (grants > MaxGrants && _tokens.Count > 1))
         {
+            grants -= _tokens.GetAt(0).Value.Grants.Length;
             _tokens.RemoveAt(0);
         }
     }

@@ -96,8 +96,9 @@ internal sealed class LocalChecks(
         while (true)
         {
             // Take the script and its interval from the agent's files, never from a registration. Otherwise any client
-            // that may register a check could run programs on this host.
-            var script = definition.LocalScript ? host.Files.Scripts.GetValueOrDefault(check.Id) : null;
+            // that may register a check could run programs on this host, or read the output of a file's script.
+            var isFromFile = host.Current.FindCheck(check.Id) is { By.File.Length: > 0 };
+            var script = definition.LocalScript && isFromFile ? host.Files.Scripts.GetValueOrDefault(check.Id) : null;
             try
             {
                 var observed = definition.Kind switch

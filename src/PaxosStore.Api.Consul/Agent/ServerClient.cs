@@ -19,7 +19,7 @@ internal sealed class ServerClient(AgentOptions options, ServerSelector servers,
 
     private readonly HttpMessageInvoker _invoker = new(ServerSelector.CreateHandler(options));
 
-    // Whether a program has waited in vain, and no server has answered the agent since.
+    // Whether a request has waited in vain, and no server has answered the agent since.
     private volatile bool _isSilent;
 
     internal static bool IsFailure(Exception e) =>
@@ -71,7 +71,6 @@ internal sealed class ServerClient(AgentOptions options, ServerSelector servers,
         }
         catch (Exception e) when (IsFailure(e) && !aborted.IsCancellationRequested)
         {
-            _isSilent = true;
             return null;
         }
     }
@@ -112,9 +111,7 @@ internal sealed class ServerClient(AgentOptions options, ServerSelector servers,
         }
 
         var request = new BufferedRequest(HttpMethod.Put, path, headers, body);
-        using var response = await (
-            retries ? RetryAsync(request, cancellation) : SendOnceAsync(request, servers.Current, cancellation)
-        );
+        using var response = await SendOwnAsync(request, retries, cancellation);
         var text = await response.Content.ReadAsStringAsync(cancellation);
         _isSilent = false;
 
@@ -130,6 +127,30 @@ internal sealed class ServerClient(AgentOptions options, ServerSelector servers,
         }
 
         return response.IsSuccessStatusCode ? text : throw new ConsulException((int)response.StatusCode, text);
+    }
+
+    /// <summary>
+    /// Notices an outage by any request, also by a sync or by one whose program has left. If only a program that waits
+    /// for the agent's whole patience could reveal it, a load balancer with a shorter timeout would never get an answer.
+    /// </summary>
+    private async Task<HttpResponseMessage> SendOwnAsync(
+        BufferedRequest request,
+        bool retries,
+        CancellationToken cancellation
+    )
+    {
+        var start = time.GetTimestamp();
+        try
+        {
+            return await (
+                retries ? RetryAsync(request, cancellation) : SendOnceAsync(request, servers.Current, cancellation)
+            );
+        }
+        catch (Exception e) when (IsFailure(e) && time.GetElapsedTime(start) >= ShortPatience)
+        {
+            _isSilent = true;
+            throw;
+        }
     }
 
     private async Task<HttpResponseMessage> RetryAsync(BufferedRequest request, CancellationToken cancellation)

@@ -53,7 +53,7 @@ internal sealed record SyncRequest(
 /// <summary>Tells an agent what has changed in the store.</summary>
 /// <param name="Entries">What the catalog has on the node, or null if the agent has seen this version.</param>
 /// <param name="IsOpen">Whether the API checks no tokens.</param>
-/// <param name="Rights">The rights that have changed, by digest. Null stands for a token that is gone.</param>
+/// <param name="Rights">The rights that have changed, by digest. The agent forgets a token with null.</param>
 internal sealed record SyncReply(NodeEntries? Entries, bool IsOpen, Dictionary<string, TokenRights?> Rights);
 
 /// <summary>The fields of an agent's node. The ID counts only if the catalog has none for the node.</summary>
@@ -68,7 +68,7 @@ internal sealed record NodeEntries(
     string Version,
     string NodeId,
     FileManifest Files,
-    CatalogService[] Services,
+    IEnumerable<CatalogService> Services,
     StoredCheck[] Checks
 );
 

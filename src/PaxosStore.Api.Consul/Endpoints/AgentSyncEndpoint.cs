@@ -10,6 +10,7 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Consul.Endpoints;
@@ -26,6 +27,8 @@ internal sealed class AgentSyncEndpoint(
     TimeProvider time
 ) : IConsulEndpoint
 {
+    private const long MaxRightsBytes = 1 << 20;
+
     public IEnumerable<ConsulRoute> Routes =>
         [
             new("PUT", AgentProtocol.SyncPath, SyncAsync),
@@ -51,7 +54,7 @@ internal sealed class AgentSyncEndpoint(
         var view = call.Account.Meter(store.View);
         var isOpen = view.Auth.IsOpen(ClientApi.Consul);
         var rights = isOpen ? [] : FindChangedRights(call, view, request.Tokens);
-        var reply = new SyncReply(ListEntries(agent.Node, view, request.Version), isOpen, rights);
+        var reply = new SyncReply(ListEntries(call, view, request.Version), isOpen, rights);
         await WriteAsync(call, reply, AgentJson.Default.SyncReply);
     }
 
@@ -79,7 +82,7 @@ internal sealed class AgentSyncEndpoint(
             Authenticator.ThrowIfError(view.Auth.CheckUser(caller));
             var user = caller!.Value.User;
             var token = new CatalogView(view).TokenOf(call.Credentials.Secret ?? call.Token)?.Record;
-            rights = TokenRights.Of(view, user, token?.User == user ? token : null);
+            rights = new StoredRights(view, user, token?.User == user ? token : null).Copy(call.Account);
         }
 
         await WriteAsync(call, rights, AgentJson.Default.TokenRights);
@@ -173,8 +176,9 @@ internal sealed class AgentSyncEndpoint(
         }
     }
 
-    private static NodeEntries? ListEntries(string node, KvView view, string knownVersion)
+    private static NodeEntries? ListEntries(ConsulCall call, KvView view, string knownVersion)
     {
+        var node = RequireAgent(call).Node;
         var catalog = new CatalogView(view);
         var checks = catalog.ChecksOf(node).ToList();
 
@@ -188,12 +192,14 @@ internal sealed class AgentSyncEndpoint(
             return null;
         }
 
+        // The serializer decodes one service at a time, because one with many tags takes 30 times its stored size.
+        call.Account.Charge(MemoryFactors.PerDecodedByte * catalog.MeasureNode(node), scannedBytes: 0);
         var manifest = AgentLease.Find(catalog, node)?.Definition ?? "";
         return new NodeEntries(
             version,
             catalog.Node(node)?.Record.Id ?? "",
             manifest.Length > 0 ? JsonSerializer.Deserialize(manifest, AgentJson.Default.FileManifest)! : new([], []),
-            [.. catalog.ServicesOf(node).Select(service => service.Record)],
+            catalog.ScanServices(node).Select(service => service.Record),
             [
                 .. checks
                     .Where(check => !check.Record.IsAgentLease())
@@ -209,17 +215,28 @@ internal sealed class AgentSyncEndpoint(
     )
     {
         var catalog = new CatalogView(view);
-        var version = TokenRights.VersionOf(view);
+        var changed = new Dictionary<string, TokenRights?>();
+        var bytes = 0L;
+        foreach (var (digest, version) in versions)
+        {
+            var rights = Find(digest.IfEmpty(AclToken.DigestOf(call.DefaultToken)));
+            if (rights?.Version == version)
+            {
+                continue;
+            }
 
-        // The rights without credentials also depend on the default tokens, which the version does not cover.
-        return versions
-            .Where(known => known.Value != version || known.Key.Length == 0)
-            .ToDictionary(known => known.Key, known => Find(known.Key.IfEmpty(AclToken.DigestOf(call.DefaultToken))));
+            // One edited policy can change the rights of a thousand tokens. The agent forgets those that do not fit,
+            // and asks for them at their next request.
+            bytes += rights?.CopyBytes ?? 0;
+            changed[digest] = bytes <= MaxRightsBytes ? rights?.Copy(call.Account) : null;
+        }
 
-        TokenRights? Find(string digest) =>
+        return changed;
+
+        StoredRights? Find(string digest) =>
             catalog.TokenWithDigest(digest)?.Record is { } token
             && !token.HasExpired(time.GetUtcNow().ToUnixTimeMilliseconds())
-                ? TokenRights.Of(view, token.User, token)
+                ? new StoredRights(view, token.User, token)
                 : null;
     }
 
@@ -253,6 +270,7 @@ internal sealed class AgentSyncEndpoint(
             is KvErrorCode.NoSpace
                 or KvErrorCode.NoMemory
                 or KvErrorCode.ShareExceeded
+                or KvErrorCode.NodeFull
                 or KvErrorCode.QuotaExceeded;
 
     private static AgentIdentity RequireAgent(ConsulCall call) =>

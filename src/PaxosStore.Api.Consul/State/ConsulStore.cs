@@ -150,6 +150,7 @@ internal sealed class ConsulStore(
     /// <summary>Returns false if the time runs out before a watched key changes after a revision.</summary>
     internal async ValueTask<bool> WaitForChangeAsync(ConsulCall call, KeyRange[] watched, long after, TimeSpan wait)
     {
+        call.Account.Memory.LeavePlaces();
         call.HasBlocked = true;
 
         // A stale query that a partitioned member has accepted would otherwise return at once, again and again.

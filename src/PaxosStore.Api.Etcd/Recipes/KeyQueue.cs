@@ -105,6 +105,9 @@ internal sealed class KeyQueue(CallerStore store)
                 return first;
             }
 
+            // A long queue is a large read, which holds a place. If the waiters kept theirs, the first one would
+            // wait for a place that only those behind it can free, and nobody would get the lock.
+            store.Account.Memory.EndRead();
             await WaitDeletedAsync(blocker, entry.Key, revision + 1, cancellation);
         }
     }

@@ -173,7 +173,7 @@ internal sealed class CallerStore(
             }
 
             Monitor.Audit.RecordCommand(Origin, LastCaller, command, before, result);
-            account.Charge((long)result.RecordCount * MemoryFactors.RecordBytes, scannedBytes: 0);
+            account.Charge(((long)result.RecordCount * MemoryFactors.RecordBytes) + result.CopyBytes, scannedBytes: 0);
 
             // A renewal without a caller succeeds only while authentication is disabled.
             if (renews && caller is null && _user is null)

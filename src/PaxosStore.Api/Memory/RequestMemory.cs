@@ -136,6 +136,18 @@ internal struct RequestMemory(RequestAccount account)
         Report();
     }
 
+    /// <summary>
+    /// Gives up the places of a read that stays charged. Call it, or <see cref="EndRead"/>, before a wait for a change
+    /// of the store. Only a wait for the client has a timeout, so the caller's other reads could wait without end.
+    /// </summary>
+    public readonly void LeavePlaces()
+    {
+        if (_ticket is { } ticket)
+        {
+            Connection.Member.Reads.Leave(ticket);
+        }
+    }
+
     /// <summary>Charges more bytes of a reply.</summary>
     /// <exception cref="KvException">The member has no memory for them.</exception>
     public void ChargeReply(long bytes)

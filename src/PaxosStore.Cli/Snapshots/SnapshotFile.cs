@@ -143,9 +143,13 @@ internal sealed class SnapshotFile : IDisposable
     internal KvView Load() =>
         Use(reader =>
         {
-            var view = reader.Restore(new RestoreOptions(RevisionBump: 0)).View;
+            var state = reader.Restore(new RestoreOptions(RevisionBump: 0));
 
-            // The member will save this state as a snapshot, so verify that the snapshot can be loaded.
+            // The member will save this state as a snapshot, so verify that the snapshot can be loaded. Pack the keys
+            // first, or the two copies of a full store would need more memory than its member has.
+            while (state.TrimHistory()) { }
+
+            var view = state.View;
             KvSnapshotReader.Verify(view, KvSnapshot.Write(view));
             return view;
         });

@@ -144,7 +144,7 @@ public sealed record CatalogRegisterCommand(
             }
 
             var existing = KeepsStatus ? edit.Check(check.Node, check.Id) : null;
-            edit.Put(
+            edit.Register(
                 check with
                 {
                     ServiceName = service?.Name ?? "",
@@ -250,8 +250,11 @@ public sealed record CheckStatusCommand(string Node, string CheckId, CheckStatus
         }
 
         // This command is exempt from the quota, so ever-changing outputs could grow a full store without limit. In
-        // such a store, the check keeps its old output, and a renewal only restarts its TTL.
-        var output = quota.AllowsCheckOutput ? Output : check.Output;
+        // such a store, the check keeps its old output, and a renewal only restarts its TTL. Outputs also take at most
+        // half of an agent's node, so that those of one program block no registration of another.
+        var overfillsNode =
+            Output.Length > check.Output.Length && edit.IsAgentNodeAbove(Node, Costs.MaxAgentNodeBytes / 2);
+        var output = quota.AllowsCheckOutput && !overfillsNode ? Output : check.Output;
         edit.Put(check with { Status = Status, Output = output });
         return new DoneResult();
     }

@@ -31,7 +31,9 @@ internal sealed class CatalogEdit
     private readonly MvccReader _reader;
     private long _cachedBytes;
     private long _largestCachedBytes;
+    private long _resultCopyBytes;
     private bool _isIncomplete;
+    private bool _isNodeFull;
     private (long Count, long MemoryBytes) _deleted;
     private (long Id, string? Owner) _newSession;
 
@@ -67,7 +69,23 @@ internal sealed class CatalogEdit
     }
 
     /// <summary>Returns why the staged changes must not be committed, or <see cref="KvErrorCode.None"/>.</summary>
-    public KvErrorCode Validate() => _isIncomplete ? KvErrorCode.TooCostly : KvErrorCode.None;
+    public KvErrorCode Validate() =>
+        _isIncomplete ? KvErrorCode.TooCostly
+        : _isNodeFull ? KvErrorCode.NodeFull
+        : KvErrorCode.None;
+
+    /// <summary>Returns whether a node has an agent, and had more services and checks before this edit.</summary>
+    /// <remarks>
+    /// An agent gets all entries of its node in one reply. If they had no limit:
+    /// <list type="number">
+    /// <item>A token that may write one service puts many large instances of it on another host's node.</item>
+    /// <item>The member lacks the memory for that reply, so the agent neither sees nor removes them.</item>
+    /// <item>Nor can it report results, so its failed services stay healthy in the catalog.</item>
+    /// </list>
+    /// </remarks>
+    public bool IsAgentNodeAbove(string node, long bytes) =>
+        CatalogView.MeasureNode(_reader.Root, node) > bytes
+        && Check(node, CatalogCheck.NodeAlive)?.IsAgentLease() == true;
 
     /// <summary>Deletes the keys with a prefix, or makes the edit incomplete if they are too many.</summary>
     public void DeleteTree(byte[] prefix)
@@ -81,9 +99,32 @@ internal sealed class CatalogEdit
         Keys.KeysUnder(prefix).ForEach(Keys.Delete);
     }
 
-    /// <summary>Charges a record of the reply, because the member builds a reply in memory.</summary>
-    public void ChargeReply(long bytes)
+    /// <summary>
+    /// Returns the keys with a prefix for a result, or makes the edit incomplete if every member would have to copy too
+    /// many of them. A read has its own budget instead.
+    /// </summary>
+    public List<byte[]> ListTree(byte[] prefix)
     {
+        var count = _reader.CountUnder(prefix);
+        var copyBytes = _reader.MeasureCopies(KeyRange.Prefix(prefix), count);
+        if (_state is null)
+        {
+            // The list copies each packed key, also those that the caller may not read.
+            _reader.Budget?.Charge(copyBytes, scannedBytes: 0);
+            return Keys.KeysUnder(prefix);
+        }
+
+        _resultCopyBytes += copyBytes;
+        _isIncomplete |= count > Costs.MaxResultRecords || _resultCopyBytes > Costs.MaxResultCopyBytes;
+        return _isIncomplete ? [] : Keys.KeysUnder(prefix);
+    }
+
+    /// <summary>Charges a record of the reply, because the member builds a reply in memory.</summary>
+    /// <param name="bytes">Its size.</param>
+    /// <param name="copyBytes">The memory of its own key and value, which it does not share if they were packed.</param>
+    public void ChargeReply(long bytes, long copyBytes = 0)
+    {
+        _reader.Budget?.Charge(copyBytes, scannedBytes: 0);
         _budget.ChargeBytes(bytes);
         _reader.ChargeRecords(1, bytes);
     }
@@ -195,6 +236,7 @@ internal sealed class CatalogEdit
             return;
         }
 
+        _isNodeFull |= IsAgentNodeAbove(service.Node, Costs.MaxAgentNodeBytes);
         if (before is not null && !IsSame(before.Name, service.Name))
         {
             RemoveInstance(before);
@@ -274,6 +316,14 @@ internal sealed class CatalogEdit
         var prefix = CatalogKeys.Of(CatalogKeys.ServiceChecks, node, service);
         return Keys.KeysUnder(prefix)
             .Select(key => Find(CatalogKeys.FromIndexKey(key, prefix, CatalogKeys.Checks, node), CatalogCheck.Read)!);
+    }
+
+    /// <summary>Like <see cref="Put(CatalogCheck)"/>, for a registration, which a full node refuses.</summary>
+    public void Register(CatalogCheck check)
+    {
+        var isChanged = check != Check(check.Node, check.Id);
+        _isNodeFull |= isChanged && IsAgentNodeAbove(check.Node, Costs.MaxAgentNodeBytes);
+        Put(check);
     }
 
     /// <summary>Adds or updates a check and restarts its TTL. Its node and service must exist.</summary>

@@ -126,7 +126,7 @@ public sealed record CatalogOp(ConsulVerb Verb, long Index, CatalogItem Item) : 
                 return ConsulError.ServiceMissing;
             }
 
-            edit.Put(check with { ServiceName = name });
+            edit.Register(check with { ServiceName = name });
         }
 
         return null;

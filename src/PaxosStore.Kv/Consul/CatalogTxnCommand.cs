@@ -172,6 +172,9 @@ public sealed record CatalogTxnResult(ImmutableArray<TxnEntry> Entries, Immutabl
     public override int RecordCount => Entries.Length;
 
     /// <inheritdoc/>
+    public override long CopyBytes => Entries.OfType<ConsulEntry>().Sum(static entry => entry.CopyBytes);
+
+    /// <inheritdoc/>
     public override KvResult Load(ILoadedValues values) =>
         this with
         {

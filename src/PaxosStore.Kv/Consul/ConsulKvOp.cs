@@ -130,7 +130,7 @@ public sealed record ConsulKvOp(
                 return null;
             }
 
-            foreach (var found in edit.Keys.KeysUnder(key))
+            foreach (var found in edit.ListTree(key))
             {
                 if (caller.Check(Access.Read, KeyRange.SingleKey(found.AsMemory(1))) == KvErrorCode.None)
                 {
@@ -248,7 +248,8 @@ public sealed record ConsulKvOp(
     {
         var content = edit.Keys.Find(key)!.Value;
         var revisions = edit.Keys.Revisions(key);
-        edit.ChargeReply(key.Length + (withValue ? content.Value.Length : 0));
+        var value = withValue ? content.Value : default;
+        edit.ChargeReply(key.Length + value.Length, KeyVersion.GetMaxCopyBytes(key.Length, value));
         return new ConsulEntry(
             Key: key.AsMemory(1 + edit.Apis.RootBytes),
             Stored: withValue ? content.Value : default(StoredValue?),

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Consul;
@@ -54,6 +55,9 @@ public sealed record ConsulTxnResult(ImmutableArray<ConsulEntry> Entries, Immuta
     public override int RecordCount => Entries.Length;
 
     /// <inheritdoc/>
+    public override long CopyBytes => Entries.Sum(static entry => entry.CopyBytes);
+
+    /// <inheritdoc/>
     public override KvResult Load(ILoadedValues values) =>
         this with
         {
@@ -89,6 +93,8 @@ public sealed record ConsulEntry(
 {
     /// <inheritdoc cref="KeyValue.Value"/>
     public ReadOnlyMemory<byte>? Value => Stored?.Read();
+
+    internal long CopyBytes => KeyVersion.GetMaxCopyBytes(Key.Length, Stored ?? default);
 
     /// <inheritdoc cref="StoredValue.Load"/>
     public ConsulEntry Load(ILoadedValues values) =>

@@ -28,15 +28,15 @@ public sealed record DeleteRangeOp(KeyRange Range) : KvOp
     internal override KvOpResult Run(Transaction transaction)
     {
         var deleted = transaction.Now.Live(Range);
+        var previous = PreviousKvs ? ImmutableArray.CreateBuilder<KeyValue>(deleted.Count) : null;
         foreach (var version in deleted)
         {
-            transaction.Store.Delete(version);
+            // The result shares the history's copy of a packed key, which the limit of memory counts.
+            var kept = transaction.Store.Delete(version);
+            previous?.Add(kept.ToKeyValue());
         }
 
-        return new DeleteRangeResult(
-            deleted.Count,
-            PreviousKvs ? [.. deleted.Select(version => version.ToKeyValue())] : []
-        );
+        return new DeleteRangeResult(deleted.Count, previous?.MoveToImmutable() ?? []);
     }
 }
 

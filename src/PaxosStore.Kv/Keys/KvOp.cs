@@ -40,6 +40,9 @@ public abstract record KvOpResult
     /// <inheritdoc cref="KvResult.RecordCount"/>
     internal virtual int RecordCount => 0;
 
+    /// <inheritdoc cref="KvResult.CopyBytes"/>
+    internal virtual long CopyBytes => 0;
+
     /// <inheritdoc cref="KvResult.Load"/>
     internal abstract KvOpResult Load(ILoadedValues values);
 

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Keys;
@@ -123,6 +124,8 @@ public sealed record RangeOp(KeyRange Range) : KvOp
 public sealed record RangeResult(ImmutableArray<KeyValue> Kvs, bool More, long Count) : KvOpResult
 {
     internal override int RecordCount => Kvs.Length;
+
+    internal override long CopyBytes => Kvs.Sum(static kv => KeyVersion.GetMaxCopyBytes(kv.Key.Length, kv.Stored));
 
     internal override KvOpResult Load(ILoadedValues values) =>
         this with

@@ -21,6 +21,7 @@ internal sealed class ReadMeter(MvccReader before, HistoryView history, WorkBudg
     private RangeOp? _unchargedRead;
     private bool _hasDeletes;
     private long _resultRecords;
+    private long _resultCopyBytes;
 
     /// <summary>Records a put, which the transaction's reads may return.</summary>
     public void Add(PutOp put) => _puts.Add(put);
@@ -45,16 +46,25 @@ internal sealed class ReadMeter(MvccReader before, HistoryView history, WorkBudg
         return !budget.IsExhausted;
     }
 
-    /// <summary>Returns false if the result of a logged transaction would have too many records.</summary>
+    /// <summary>Returns false if the result of a logged transaction would be too large.</summary>
+    /// <remarks>
+    /// Every member builds the results of a whole batch at once, and again at each replay. A result copies its packed
+    /// keys and values, so its bytes count against the batch too. A few small requests could otherwise exhaust the heap
+    /// of all members.
+    /// </remarks>
     public bool TryAddResult(RangeOp read)
     {
         if (isLogged && !read.CountOnly)
         {
             var count = before.CostOf(read) + (read.Range.IsSingle ? 0 : _puts.Count);
-            _resultRecords += read.Limit > 0 ? Math.Min(count, read.Limit) : count;
+            var records = read.Limit > 0 ? Math.Min(count, read.Limit) : count;
+            var copyBytes = read.Range.IsSingle ? 0 : before.MeasureCopies(read.Range.ToInternal(), records);
+            budget.RecordBytes(copyBytes);
+            _resultRecords += records;
+            _resultCopyBytes += copyBytes;
         }
 
-        return _resultRecords <= Costs.MaxResultRecords;
+        return _resultRecords <= Costs.MaxResultRecords && _resultCopyBytes <= Costs.MaxResultCopyBytes;
     }
 
     /// <summary>Counts the last read, which cannot reject its transaction, towards the batch.</summary>

@@ -146,6 +146,8 @@ public sealed record TxnResult(bool Succeeded, ImmutableArray<KvOpResult> Respon
 {
     internal override int RecordCount => Responses.Sum(static response => response.RecordCount);
 
+    internal override long CopyBytes => Responses.Sum(static response => response.CopyBytes);
+
     internal override KvOpResult Load(ILoadedValues values) =>
         this with
         {

@@ -71,6 +71,9 @@ public sealed record WriteResult(KvOpResult Op) : KvResult
     public override int RecordCount => Op.RecordCount;
 
     /// <inheritdoc/>
+    public override long CopyBytes => Op.CopyBytes;
+
+    /// <inheritdoc/>
     public override KvResult Load(ILoadedValues values) => this with { Op = Op.Load(values) };
 
     internal static WriteResult Read(ref ByteReader reader) => new(OperationTable.ReadOpResult(ref reader));

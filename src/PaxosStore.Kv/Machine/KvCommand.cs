@@ -137,6 +137,9 @@ public abstract record KvResult : ILoadable<KvResult>
     /// <summary>The number of stored records in the result. A small command can return many.</summary>
     public virtual int RecordCount => 0;
 
+    /// <summary>The most memory that the records of its reads have copied from packed keys, in bytes.</summary>
+    public virtual long CopyBytes => 0;
+
     /// <summary>Returns this result, or throws if the command was rejected.</summary>
     /// <param name="view">The local state, which supplies the compact revision for the exception.</param>
     /// <exception cref="KvException">The command was rejected and had no effect.</exception>

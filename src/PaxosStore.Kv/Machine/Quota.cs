@@ -74,7 +74,7 @@ internal readonly struct Quota(KvState state)
         get
         {
             var (quotas, division) = (state.Store.Quotas, Division);
-            var excess = quotas.Sum + division.RestUsed - Footprint.InMemory(state.Store.TimerBytes) - Limit;
+            var excess = quotas.Sum + division.RestUsed - Timers - Limit;
             return !quotas.All.IsEmpty
                 && !(division.Reserved.IsWithin(Limit - division.MinRest) && excess.IsWithin(Reserve + Reserve));
         }
@@ -163,7 +163,7 @@ internal readonly struct Quota(KvState state)
     private long RestMemoryBytes => Division.RestLimit.MemoryBytes;
 
     /// <summary>The bytes that the reserve ignores; see <see cref="ExemptGrowth"/>.</summary>
-    private Footprint Timers => Footprint.InMemory(state.Store.TimerBytes - state.Store.Prefixes.TimerBytes);
+    private Footprint Timers => Footprint.InMemory(state.Store.TimerBytes);
 
     /// <summary>Returns whether the current caller may have so many more leases of etcd's API.</summary>
     /// <remarks>

@@ -43,25 +43,22 @@ internal static class ExemptGrowth
 
     /// <summary>Returns whether a key's surcharge stands for its lease, which then counts nothing itself.</summary>
     public static bool PaysForLease(KeyLease lease, byte[] key) =>
-        lease.EndsWithKeys || key is [(byte)KeySpace.Catalog, LockDelayTable, ..] || IsZnodeTimer(key);
-
-    public static bool IsZnodeTimer(byte[] key) => key is [(byte)KeySpace.Znodes, ZnodeTimerTable, ..];
+        lease.EndsWithKeys
+        || key is [(byte)KeySpace.Catalog, LockDelayTable, ..] or [(byte)KeySpace.Znodes, ZnodeTimerTable, ..];
 
     /// <summary>Returns whether a record is no <see cref="AddedData"/>, because a delete can create or enlarge it.</summary>
     public static bool IsBookkeeping(byte[] key) =>
         key
             is [(byte)KeySpace.Catalog, LockDelayTable or SuspicionTable or MarkerTable, ..]
-                or [(byte)KeySpace.Znodes, ZnodeTimerTable or UnadmittedTable, ..];
+                or [(byte)KeySpace.Znodes, UnadmittedTable, ..];
 
     /// <summary>Returns the bytes of a live version or of its lease that the reserve ignores.</summary>
-    /// <remarks>The key of a container's timer counts, because it is smaller than the deleted last child.</remarks>
     public static long GetTimerBytes(KeyVersion? version) =>
         version switch
         {
             { Key: [(byte)KeySpace.Catalog, SuspicionTable, ..] } => version.LiveSize.Bytes,
             { Key: [(byte)KeySpace.Znodes, UnadmittedTable, ..] } => version.LiveSize.Bytes,
             { Key: [(byte)KeySpace.Catalog, CheckTable, ..], Lease: not 0 } => Costs.LeaseBytes,
-            { Key: [(byte)KeySpace.Znodes, ZnodeTimerTable, ..], Lease: not 0 } => Costs.LeaseBytes,
             _ => 0,
         };
 

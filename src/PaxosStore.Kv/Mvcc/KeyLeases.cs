@@ -178,7 +178,7 @@ internal sealed class KeyLeases(Action<byte[], long> onSurcharge)
     {
         foreach (var lease in Table.Values)
         {
-            var isEndless = lease is { Ending: LeaseEnding.Catalog, TtlSeconds: 0 };
+            var isEndless = lease is { Ending: not LeaseEnding.Delete, TtlSeconds: 0 };
             Replace(lease, lease with { Deadline = isEndless ? TimeSpan.MaxValue : After(now, lease.TtlSeconds) });
         }
     }

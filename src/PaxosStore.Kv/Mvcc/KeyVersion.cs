@@ -50,10 +50,7 @@ internal sealed class KeyVersion : KeyEntry
     public bool IsTemporary { get; set; }
 
     /// <summary>The memory of the key and the value that a reader has of its own, and so must pay for.</summary>
-    public int CopyBytes =>
-        IsTemporary
-            ? (2 * MemoryFactors.CopyBytes) + Key.Length + (IsLarge ? MemoryFactors.CopyBytes : Value.Length)
-            : 0;
+    public int CopyBytes => IsTemporary ? (int)GetMaxCopyBytes(Key.Length, Value) : 0;
 
     /// <summary>Whether it is the newest version of its key, as an event. Only the apply thread uses it.</summary>
     public bool IsNewestEvent { get; set; }
@@ -109,6 +106,12 @@ internal sealed class KeyVersion : KeyEntry
 
     /// <summary>The size of this version as an object, also as a tombstone or in the history.</summary>
     public Footprint Size => UnpackedSizeOf(Key, Value.Length);
+
+    /// <summary>Returns the <see cref="CopyBytes"/> that a key has if it was packed.</summary>
+    public static long GetMaxCopyBytes(int keyLength, StoredValue value) =>
+        (2 * MemoryFactors.CopyBytes)
+        + Math.Min(keyLength, Costs.MaxPackedKeyBytes)
+        + (value.Large is null ? Math.Min(value.Length, Costs.MaxPackedValueBytes) : MemoryFactors.CopyBytes);
 
     /// <summary>Returns the size of a packed key with a value of some length.</summary>
     public static Footprint PackedSizeOf(ReadOnlySpan<byte> key, int length) =>

@@ -97,6 +97,15 @@ internal readonly record struct MvccReader(KeyNode? Root, long Revision, long Co
     /// <summary>Counts the live internal keys with a prefix, in logarithmic time.</summary>
     public long CountUnder(byte[] prefix) => KeyTree.Count(Root, KeyRange.Prefix(prefix), LatestRevision);
 
+    /// <summary>
+    /// Returns the most that a result with so many records of a range copies out of their runs. It counts every key as
+    /// packed, so that it is equal on all members. O(log n).
+    /// </summary>
+    /// <param name="inner">A range of internal keys.</param>
+    /// <param name="records">The number of records in the result.</param>
+    public long MeasureCopies(in KeyRange inner, long records) =>
+        Math.Min(KeyTree.Measure(Root, inner).MemoryBytes, records * (Costs.MaxPackedKeyBytes + LargeValue.MinBytes));
+
     private readonly struct LiveCollector(MvccReader reader, int limit, List<KeyReference> found) : IKeyVisitor
     {
         public List<KeyReference> Versions => found;

@@ -37,7 +37,7 @@ internal sealed class MvccStore
     private PackingCounts _packing;
     private long _writing;
     private long _unitsAtLastTrim;
-    private long _endAtLastTrim;
+    private long _writesSinceTrim;
     private long _otherUnits;
     private Footprint _supersededVersions;
     private long _maxPutBytes = long.MaxValue;
@@ -240,6 +240,7 @@ internal sealed class MvccStore
 
         while (History.End > _savedEnd)
         {
+            // An undone write has cut its run all the same, so it still counts in _writesSinceTrim.
             var undone = History.RemoveLast();
             Root = KeyTree.Revert(Root!, undone, Edit);
             undone.Previous?.IsNewestEvent = true;
@@ -331,8 +332,8 @@ internal sealed class MvccStore
         );
     }
 
-    /// <summary>Deletes a live key.</summary>
-    public void Delete(KeyVersion live)
+    /// <summary>Deletes a live key, and returns the version that the history keeps of it.</summary>
+    public KeyVersion Delete(KeyVersion live)
     {
         var tombstone = new KeyVersion(live.Key, default, _writing, isTombstone: true)
         {
@@ -344,6 +345,7 @@ internal sealed class MvccStore
         Reattach(tombstone, live);
         Append(tombstone, Author);
         Activity = Activity.Add(tombstone, 1);
+        return tombstone.Previous!;
     }
 
     /// <summary>
@@ -561,7 +563,8 @@ internal sealed class MvccStore
 
         // TrimSlice frees history in proportion to the units written since its last run. Without this reset, it would
         // take the inherited counter for one huge write, and stall the next batch by freeing everything at once.
-        (_unitsAtLastTrim, _endAtLastTrim) = (WrittenUnits, History.End);
+        _unitsAtLastTrim = WrittenUnits;
+        _writesSinceTrim = 0;
     }
 
     /// <summary>Bumps the revision and compacts all history. The latest versions stay readable.</summary>
@@ -607,6 +610,7 @@ internal sealed class MvccStore
         }
 
         History.Append(version);
+        _writesSinceTrim++;
     }
 
     private long MeasureLastTombstones()
@@ -696,8 +700,9 @@ internal sealed class MvccStore
     {
         var earned = (WrittenUnits - _unitsAtLastTrim) * Costs.WrittenBytesPerUnit / WrittenBytesPerTrim;
         var slice = MinTrimPerBatch + earned;
-        var keys = MinPackedKeys + ((History.End - _endAtLastTrim) * 2 * KeyRun.MaxKeys);
-        (_unitsAtLastTrim, _endAtLastTrim) = (WrittenUnits, History.End);
+        var keys = MinPackedKeys + (_writesSinceTrim * 2 * KeyRun.MaxKeys);
+        _unitsAtLastTrim = WrittenUnits;
+        _writesSinceTrim = 0;
         if (through <= 0)
         {
             return;

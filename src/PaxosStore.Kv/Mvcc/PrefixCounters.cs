@@ -15,7 +15,7 @@ internal sealed class PrefixCounters
     private readonly List<int> _changed = [];
     private readonly Footprint?[] _saved;
     private readonly Footprint[] _added;
-    private (Footprint Covered, long TimerBytes, ImmutableDictionary<int, long> Surcharges) _savedTotals;
+    private (Footprint Covered, ImmutableDictionary<int, long> Surcharges) _savedTotals;
 
     /// <param name="quotas">The quotas.</param>
     /// <param name="root">The keys.</param>
@@ -32,7 +32,6 @@ internal sealed class PrefixCounters
             if (quotas.IndexOf(key) is >= 0 and var index)
             {
                 sums[index] += bytes;
-                TimerBytes += ExemptGrowth.IsZnodeTimer(key) ? bytes : 0;
             }
         }
 
@@ -52,9 +51,6 @@ internal sealed class PrefixCounters
 
     /// <summary>The sum of the usages, each up to its quota.</summary>
     public Footprint Covered { get; private set; }
-
-    /// <summary>The part of <see cref="MvccStore.TimerBytes"/> that counts against quotas.</summary>
-    public long TimerBytes { get; private set; }
 
     /// <summary>The part of each usage that the tree does not show; see <see cref="ExemptGrowth"/>.</summary>
     public ImmutableDictionary<int, long> Surcharges { get; private set; } = ImmutableDictionary<int, long>.Empty;
@@ -81,7 +77,6 @@ internal sealed class PrefixCounters
 
         Add(index, Footprint.InMemory(bytes));
         Surcharges = Surcharges.SetItem(index, Surcharges.GetValueOrDefault(index) + bytes);
-        TimerBytes += ExemptGrowth.IsZnodeTimer(key) ? bytes : 0;
     }
 
     /// <summary>Counts <see cref="AddedData"/> for the quota of a key. Returns false if it has none.</summary>
@@ -106,7 +101,7 @@ internal sealed class PrefixCounters
         }
 
         _changed.Clear();
-        _savedTotals = (Covered, TimerBytes, Surcharges);
+        _savedTotals = (Covered, Surcharges);
     }
 
     public void RollBack()
@@ -116,7 +111,7 @@ internal sealed class PrefixCounters
             _used[index] = _saved[index]!.Value;
         }
 
-        (Covered, TimerBytes, Surcharges) = _savedTotals;
+        (Covered, Surcharges) = _savedTotals;
     }
 
     /// <summary>Returns false if a prefix has grown since <see cref="Save"/>, and is beyond its quota.</summary>

@@ -80,6 +80,9 @@ internal static class Costs
     /// <summary>The records that the reads of one command may return. Every member builds that result.</summary>
     public const int MaxResultRecords = 100_000;
 
+    /// <summary>The packed keys and values that those records may copy.</summary>
+    public const long MaxResultCopyBytes = 16 << 20;
+
     /// <summary>
     /// The total size of the large values that a transaction may compare or, if it writes, sort by. Without a limit, a
     /// request of a few bytes could read the whole store once for each of its comparisons.
@@ -306,6 +309,9 @@ internal static class Costs
 
     /// <summary>The catalog that even the smallest store allows.</summary>
     public const int MinCatalogBytes = 512 << 10;
+
+    /// <summary>The services and checks with which the node of an agent takes no further registration.</summary>
+    public const int MaxAgentNodeBytes = 8 << 20;
 
     /// <summary>The free space that ends the NOSPACE alarm, however large the refused write was.</summary>
     public const long MaxRequiredFreeBytes = 4 << 20;

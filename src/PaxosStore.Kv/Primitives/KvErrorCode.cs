@@ -197,6 +197,9 @@ public enum KvErrorCode
     /// <summary>There is no such auth method.</summary>
     AuthMethodNotFound = 88,
 
+    /// <summary>The node of an agent has more services and checks than the agent could list.</summary>
+    NodeFull = 89,
+
     // Errors of restores and migrations. The data is unchanged.
     /// <summary>The restore was cancelled, has expired, or was replaced by another one.</summary>
     RestoreNotFound = 110,

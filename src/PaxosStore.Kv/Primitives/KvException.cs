@@ -97,6 +97,7 @@ public sealed class KvException : Exception
             KvErrorCode.PermissionNotGranted => "The role does not have the permission.",
             KvErrorCode.InvalidAuthManagement => "This change to a user or role is not allowed.",
             KvErrorCode.NodeNotFound => "The node does not exist.",
+            KvErrorCode.NodeFull => "The services and checks of this node are too large: deregister some",
             KvErrorCode.NodeNameReserved => "A live node with another ID has this name.",
             KvErrorCode.ServiceNotFound => "The service does not exist on the node.",
             KvErrorCode.CheckNotFound => "The check does not exist on the node.",

@@ -70,7 +70,7 @@ public static class StoredValues
             if (damaged.Count > 0)
             {
                 store.Begin();
-                live.ForEach(store.Delete);
+                live.ForEach(version => store.Delete(version));
                 store.Commit();
                 store.CompactAll(revisionBump: 1);
             }

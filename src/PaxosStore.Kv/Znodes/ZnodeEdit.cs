@@ -79,11 +79,20 @@ internal sealed class ZnodeEdit
 
     /// <summary>
     /// Expires a lease in one revision. A session lease deletes its ephemeral znodes. A timer lease deletes its znode
-    /// if the znode has no children.
+    /// if the znode has no children, and otherwise stays without a deadline; see <see cref="ReserveTimer"/>.
     /// </summary>
     public static void EndLease(KvState state, long id)
     {
         var edit = new ZnodeEdit(state);
+        if (
+            state.Store.Leases.Table[id].Keys.Min is [_, ZnodeKeys.Timers, ..] timer
+            && edit.Find(ZnodeKeys.GetPath(timer)) is { Children.Count: > 0 }
+        )
+        {
+            state.Store.Leases.Set(id, TimeSpan.MaxValue, state.LogTime, LeaseEnding.Znodes);
+            return;
+        }
+
         foreach (var key in state.Store.Leases.Remove(id)!.Keys)
         {
             var path = key[1] is ZnodeKeys.Sessions or ZnodeKeys.Owners or ZnodeKeys.Unadmitted
@@ -188,7 +197,7 @@ internal sealed class ZnodeEdit
             Write(path, node, change);
             if (node.TtlMs > 0 && change != ZnodeChange.None)
             {
-                StartTimer(path, TimeSpan.FromMilliseconds(node.TtlMs), restarts: true);
+                SetTimer(path, State.LogTime + TimeSpan.FromMilliseconds(node.TtlMs));
             }
         });
     }
@@ -235,9 +244,18 @@ internal sealed class ZnodeEdit
         _steps.Add(() =>
         {
             Store.Put(ZnodeKeys.Of(ZnodeKeys.Counters, path), counters.Encode(), 0, null);
-            if (counters.Count == 0 && (parent.IsContainer || parent.TtlMs > 0))
+            if (!parent.IsContainer && parent.TtlMs == 0)
             {
-                StartTimer(path, Linger, restarts: false);
+                return;
+            }
+
+            if (added > 0)
+            {
+                ReserveTimer(path);
+            }
+            else if (counters.Count == 0 && (FindTimer(path)?.Deadline ?? TimeSpan.MaxValue) == TimeSpan.MaxValue)
+            {
+                SetTimer(path, State.LogTime + Linger);
             }
         });
     }
@@ -273,20 +291,34 @@ internal sealed class ZnodeEdit
         return live;
     }
 
-    private void StartTimer(string path, TimeSpan time, bool restarts)
-    {
-        var key = ZnodeKeys.Of(ZnodeKeys.Timers, path);
-        var running = Store.Find(key);
-        if (running is not null && !restarts)
-        {
-            return;
-        }
+    private KeyLease? FindTimer(string path) =>
+        Store.Find(ZnodeKeys.Of(ZnodeKeys.Timers, path)) is { } timer ? Store.Leases.Table[timer.Lease] : null;
 
-        var lease = running?.Lease ?? State.GenerateLeaseId((int)Zxid + _leasesGenerated++);
-        Store.Leases.Set(lease, State.LogTime + time, State.LogTime, LeaseEnding.Znodes);
-        if (running is null)
+    /// <summary>Gives a znode that gets a child a timer without a deadline, unless it has a timer.</summary>
+    /// <remarks>
+    /// No limit may refuse a delete, so the create must pay for the timer. If the delete of the last child added it:
+    /// <list type="number">
+    /// <item>An application fills its quota with containers that have one small child each.</item>
+    /// <item>It deletes the children. Each timer takes several times the memory of a packed child.</item>
+    /// <item>The application now holds twice its quota, and the store is too full for the elections of others.</item>
+    /// </list>
+    /// </remarks>
+    private void ReserveTimer(string path)
+    {
+        if (FindTimer(path) is null)
         {
-            Store.Put(key, default, lease, null);
+            SetTimer(path, TimeSpan.MaxValue);
+        }
+    }
+
+    private void SetTimer(string path, TimeSpan deadline)
+    {
+        var existing = FindTimer(path);
+        var lease = existing?.Id ?? State.GenerateLeaseId((int)Zxid + _leasesGenerated++);
+        Store.Leases.Set(lease, deadline, State.LogTime, LeaseEnding.Znodes);
+        if (existing is null)
+        {
+            Store.Put(ZnodeKeys.Of(ZnodeKeys.Timers, path), default, lease, null);
         }
     }
 }

@@ -199,6 +199,26 @@ public sealed class MemoryTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    public async Task A_query_that_waits_for_a_change_of_a_large_service_keeps_no_place()
+    {
+        var tags = string.Join(',', Enumerable.Repeat("\"\"", 50_000));
+        await Consul.OkAsync($$"""PUT agent/service/register {"Name":"web","Tags":[{{tags}}]}""");
+        var hash = (await Consul.OkAsync("GET agent/service/web")).Json["ContentHash"];
+        await WaitUntilReleasedAsync();
+        var waiting = new List<Task>();
+
+        // Each query keeps more than 1.5 MiB, so the places of one caller would suffice for two of them.
+        while (waiting.Count < 6)
+        {
+            waiting.Add(Consul.OkAsync($"GET agent/service/web?hash={hash}"));
+            await Poll.UntilAsync("the query has read", () => Memory.HeldBytes > waiting.Count * 1.5 * MiB);
+        }
+
+        await Consul.OkAsync("""PUT agent/service/register {"Name":"web"}""");
+        await Task.WhenAll(waiting);
+    }
+
+    [Fact]
     public async Task A_reply_that_waits_in_a_WebSocket_stays_charged()
     {
         await PutAsync(keys: 1, valueBytes: 8 * MiB);

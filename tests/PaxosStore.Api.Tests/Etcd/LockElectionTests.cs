@@ -44,6 +44,34 @@ public sealed class LockElectionTests : IAsyncLifetime
             Assert.Equal((await LockAsync(client, 3)).Key, last.Key);
         });
 
+    [Fact]
+    public async Task Waiters_in_a_long_queue_keep_no_place_that_the_first_one_needs()
+    {
+        // A member with this heap has 16 places, and each read of 1,200 entries takes one.
+        _api.Store.Memory.LimitBytes = 96 << 20;
+        var client = _api.Client;
+        var older = Enumerable.Range(0, 1_200).Select(i => new PutRequest { Key = Bytes($"lock/older{i}") });
+        foreach (var puts in older.Select(put => new RequestOp { RequestPut = put }).Chunk(100))
+        {
+            await client.Kv.TxnAsync(new TxnRequest { Success = { puts } });
+        }
+
+        var waiters = new List<Task<LockResponse>>();
+        for (var lease = 1; lease <= 20; lease++)
+        {
+            await GrantAsync(client, lease);
+            waiters.Add(LockAsync(client, lease));
+            await WaitForKeysAsync(client, "lock/", 1_200 + lease);
+        }
+
+        await client.Kv.DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes("lock/o"), RangeEnd = Bytes("lock/p") });
+
+        foreach (var waiter in waiters)
+        {
+            await client.Lock.UnlockAsync(new UnlockRequest { Key = (await waiter.WaitAsync(MaxWait)).Key });
+        }
+    }
+
     [SkippableTheory, InlineData(false), InlineData(true)]
     public Task A_lock_without_a_lease_gets_a_60_second_lease(bool useEtcd) => RunAsync(useEtcd, async client =>
         {

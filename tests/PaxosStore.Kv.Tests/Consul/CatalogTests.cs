@@ -251,6 +251,36 @@ public class CatalogTests
     }
 
     [Fact]
+    public void The_node_of_an_agent_takes_no_more_than_the_agent_can_list()
+    {
+        var check = Check("n1", "web", CheckStatus.Passing);
+        Register("n1", "web", AgentLease);
+        Register("n1", "web", check);
+        var node = Catalog.Node("n1")!.Record;
+        var large = Catalog.Service("n1", "web")!.Record with { Tags = [new string('x', 400_000)] };
+        var register = new CatalogRegisterCommand(node, KeepsNode: true, null, [], KeepsStatus: true, false);
+
+        var refusal = _machine.RunUntilRefused(i => register with { Service = large with { Id = $"{i}" } });
+
+        Assert.Equal(KvErrorCode.NodeFull, refusal);
+        Assert.InRange(Catalog.MeasureNode("n1"), Costs.MaxAgentNodeBytes, Costs.MaxAgentNodeBytes + 500_000);
+        Assert.Equal(KvErrorCode.NodeFull, _machine.Try(register with { Checks = [check with { Id = "new" }] }));
+        Assert.Equal(
+            KvErrorCode.NodeFull,
+            _machine.Try(new CatalogTxnCommand([new CatalogOp(ConsulVerb.Set, 0, large)]))
+        );
+
+        // What the host has registered goes on, also when it registers again.
+        Register("n1", "web", check);
+        _machine.Run(new CheckStatusCommand("n1", check.Id, CheckStatus.Critical, "a longer output", 0));
+        var stored = Catalog.Check("n1", check.Id)!.Record;
+        Assert.Equal((CheckStatus.Critical, check.Output), (stored.Status, stored.Output));
+
+        _machine.Run(new CatalogDeregisterCommand("n1", ServiceId: "", AgentLease.Id));
+        Assert.Equal(KvErrorCode.None, _machine.Try(register with { Service = large }));
+    }
+
+    [Fact]
     public void A_node_leaves_when_its_agent_has_been_dead_for_the_set_time()
     {
         Register("n1", "web", AgentLease);

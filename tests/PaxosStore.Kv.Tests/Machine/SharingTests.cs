@@ -209,19 +209,13 @@ public sealed class SharingTests
 
     [Theory]
     [InlineData("locks")]
-    [InlineData("containers")]
     [InlineData("critical checks")]
     [InlineData("suspected checks")]
     public void Elections_go_on_in_a_full_store_after_thousands_of_locks_or_checks_have_failed(string kind)
     {
         _store.Configure(16 * MiB, Retention.Default);
         Accept(ExtremeCommandTests.RegisterNode, Create(Connect(), "/election"));
-        var failures = kind switch
-        {
-            "locks" => HoldLocks(),
-            "containers" => HoldContainers(),
-            _ => RegisterChecks(kind == "suspected checks"),
-        };
+        var failures = kind == "locks" ? HoldLocks() : RegisterChecks(kind == "suspected checks");
         Assert.Equal(NoSpace, Fill());
 
         Accept(failures);
@@ -234,6 +228,33 @@ public sealed class SharingTests
         var session = Assert.IsType<SessionResult>(_store.Run(CreateSession)).Session.Id;
         Accept(new ConsulTxnCommand([new ConsulKvOp(ConsulVerb.Lock, Bytes.Of("lock")) { Session = session }]));
         Assert.Equal(NoSpace, _store.Try(Put("permanent", 1_000)));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Deleting_the_last_child_of_a_container_adds_nothing(bool hasExpiredBefore)
+    {
+        var session = Assert.IsType<ZnodeConnectResult>(_store.Run(new ZnodeConnectCommand(0, new byte[32], 600_000)));
+        var create = Create(session.Session, "/c/child");
+        var delete = new ZnodeWriteCommand(session.Session, [], [new ZnodeDelete("/c/child")]);
+        Accept(Create(session.Session, "/c", mode: CreateMode.Container), create);
+        if (hasExpiredBefore)
+        {
+            Accept(delete, create);
+            _store.Tick(2 * Costs.ZnodeLingerSeconds);
+        }
+
+        _store = _store.On(Bytes.Restore(Bytes.Snapshot(_store.View)));
+        var before = _store.View.Charged;
+
+        Accept(delete);
+
+        Assert.True(_store.View.Charged.IsWithin(before), $"{before} has grown to {_store.View.Charged}.");
+        _store.Tick(Costs.ZnodeLingerSeconds - 1);
+        Assert.NotNull(_store.View.Find(ZnodeKeys.Node("/c")));
+        _store.Tick(1);
+        Assert.Null(_store.View.Find(ZnodeKeys.Node("/c")));
     }
 
     [Fact]
@@ -571,7 +592,7 @@ public sealed class SharingTests
     private ZnodeSession Connect() =>
         Assert.IsType<ZnodeConnectResult>(_store.Run(new ZnodeConnectCommand(0, new byte[32], 10_000))).Session;
 
-    /// <summary>Returns the command that ends the locks. The next two methods do the same for their records.</summary>
+    /// <summary>Returns the command that ends the locks. The next method does the same for checks.</summary>
     private KvCommand[] HoldLocks()
     {
         var create = new SessionCreateCommand(CreateSession.Session with { LockDelay = TimeSpan.FromSeconds(60) });
@@ -581,15 +602,6 @@ public sealed class SharingTests
             .Select(i => new ConsulKvOp(ConsulVerb.Lock, Bytes.Of($"a/{i}")) { Session = session });
         Accept([.. locks.Chunk(60).Select(ops => new ConsulTxnCommand([.. ops]))]);
         return [new SessionDestroyCommand(session)];
-    }
-
-    private KvCommand[] HoldContainers()
-    {
-        var session = Connect();
-        var paths = Enumerable.Range(0, 8_000).Select(i => $"/{i}").ToList();
-        Accept([.. paths.Select(path => Create(session, path, mode: CreateMode.Container))]);
-        Accept([.. paths.Select(path => Create(session, $"{path}/lock", mode: CreateMode.Ephemeral))]);
-        return [.. paths.Select(path => new ZnodeWriteCommand(session, [], [new ZnodeDelete($"{path}/lock")]))];
     }
 
     private KvCommand[] RegisterChecks(bool areSuspected)

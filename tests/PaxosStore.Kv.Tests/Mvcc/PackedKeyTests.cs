@@ -1,6 +1,7 @@
 using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Snapshot;
@@ -190,6 +191,57 @@ public sealed class PackedKeyTests
         Assert.InRange(_store.State.Memory.DiscardedBytes - before, 20_000 * 100, 20_000 * 250);
     }
 
+    [Fact]
+    public void A_read_in_the_log_copies_a_bounded_part_of_the_packed_keys_and_says_how_much()
+    {
+        foreach (var numbers in Enumerable.Range(0, 40_000).Chunk(100))
+        {
+            var puts = numbers.Select(i => new PutOp(Bytes.Of($"{i:D5}".PadRight(250)), new byte[250]));
+            _store.Run(new WriteCommand(new TxnOp([], [.. puts], [])));
+        }
+
+        Compact();
+
+        Assert.Equal(KvErrorCode.TooCostly, _store.Try(Range("")));
+        Assert.Equal(KvErrorCode.TooCostly, _store.Try(GetTree("")));
+        Assert.InRange(_store.Run(Range("0")).CopyBytes, 10_000 * 500, 10_000 * 600);
+        Assert.InRange(_store.Run(GetTree("0")).CopyBytes, 10_000 * 500, 10_000 * 600);
+
+        static WriteCommand Range(string prefix) =>
+            new(new TxnOp([], [new PutOp(Bytes.Of("x"), default), new RangeOp(KeyRange.Prefix(Bytes.Of(prefix)))], []));
+
+        static ConsulTxnCommand GetTree(string prefix) =>
+            new([new(ConsulVerb.Set, Bytes.Of("y")), new(ConsulVerb.GetTree, Bytes.Of(prefix))]);
+    }
+
+    [Fact]
+    public void A_tree_that_a_transaction_only_reads_is_charged_for_its_copies()
+    {
+        Load(keys: 2_000, valueBytes: 250);
+        Compact();
+        var budget = new CountingBudget();
+        var read = new CatalogTxnCommand([new ConsulKvOp(ConsulVerb.GetTree, default)]);
+
+        var result = read.Evaluate(_store.View.WithBudget(budget), caller: null);
+
+        Assert.InRange(budget.Bytes, result.CopyBytes + (2_000 * MemoryFactors.RecordBytes), long.MaxValue);
+    }
+
+    [Fact]
+    public void The_next_batch_packs_the_keys_that_a_refused_delete_has_unpacked()
+    {
+        Load(keys: 10_000, valueBytes: 1);
+        Load(keys: 10_000, valueBytes: 1, first: 10_000);
+        Compact();
+        _store.Run(new QuotaSetCommand(new(KeySpace.User, "full", "", Footprint.InMemory(1))));
+        KvOp[] ops = [new DeleteRangeOp(KeyRange.Prefix(Bytes.Of("0"))), new PutOp(Bytes.Of("full"), default)];
+
+        Assert.Equal(KvErrorCode.QuotaExceeded, _store.Try(new WriteCommand(new TxnOp([], [.. ops], []))));
+        _store.Put("next", "");
+
+        Assert.Equal(20_000, KeyTree.Heads(_store.View.Root).Count(head => head.IsTemporary));
+    }
+
     private void Load(int keys, int valueBytes, int first = 0)
     {
         var puts = Enumerable.Range(first, keys).Select(i => new PutOp(Bytes.Of($"{i:D8}"), new byte[valueBytes]));
@@ -208,6 +260,13 @@ public sealed class PackedKeyTests
     {
         while (_store.State.TrimHistory()) { }
     }
+
+    private sealed class CountingBudget : IReadBudget
+    {
+        public long Bytes { get; private set; }
+
+        public void Charge(long allocatedBytes, long scannedBytes) => Bytes += allocatedBytes;
+    }
 }
 
 /// <summary>Compares the memory that the store counts for its keys with what the runtime has allocated for them.</summary>
@@ -224,8 +283,24 @@ public sealed class KeyMemoryTests(Xunit.Abstractions.ITestOutputHelper output)
     [InlineData("every other key has a lease", 8)]
     public void The_count_covers_the_heap_through_the_life_of_a_store(string kind, int valueBytes)
     {
+        var before = GC.GetTotalMemory(forceFullCollection: true);
+        var stages = MeasureLife(kind, valueBytes);
+
+        // At any time, the runtime may free the buffers that earlier tests have left in its pools.
+        var smallest = Math.Min(before, GC.GetTotalMemory(forceFullCollection: true));
+        foreach (var (stage, total, counted) in stages)
+        {
+            output.WriteLine($"{stage}: {total - before:N0} bytes on the heap, {counted:N0} counted");
+
+            // The constant is for the table of compacted deletes, and for the empty chunks of the history.
+            Assert.InRange(total, smallest + (counted / 2), before + (counted / 10 * 11) + (2 << 20));
+        }
+    }
+
+    private static List<(string Stage, long HeapBytes, long CountedBytes)> MeasureLife(string kind, int valueBytes)
+    {
+        var stages = new List<(string, long, long)>();
         var random = new Random(1);
-        var empty = GC.GetTotalMemory(forceFullCollection: true);
         var store = new StateMachineHarness { ClockOffsetMs = 1_800_000_000_000 };
         store.State.Files = new NoValues();
         store.Run(new LeaseGrantCommand(1, 600));
@@ -243,6 +318,7 @@ public sealed class KeyMemoryTests(Xunit.Abstractions.ITestOutputHelper output)
         Write(Scatter(Keys / 10 * 9), i => new DeleteRangeOp(KeyRange.SingleKey(Key(i))));
         Check("after scattered deletes");
         Compact("with few keys left");
+        return stages;
 
         KvOp Put(int i) =>
             new PutOp(Key(i), new byte[valueBytes]) { Lease = kind.StartsWith('e') && i % 2 == 0 ? 1 : 0 };
@@ -270,14 +346,8 @@ public sealed class KeyMemoryTests(Xunit.Abstractions.ITestOutputHelper output)
             Check(stage);
         }
 
-        void Check(string stage)
-        {
-            var (heap, counted) = (GC.GetTotalMemory(forceFullCollection: true) - empty, store.View.Used.MemoryBytes);
-            output.WriteLine($"{stage}: {heap:N0} bytes on the heap, {counted:N0} counted");
-
-            // The constant is for the table of compacted deletes, and for the empty chunks of the history.
-            Assert.InRange(heap, counted / 2, (counted / 10 * 11) + (2 << 20));
-        }
+        void Check(string stage) =>
+            stages.Add((stage, GC.GetTotalMemory(forceFullCollection: true), store.View.Used.MemoryBytes));
     }
 
     /// <summary>Takes large values off the heap, as the files of a member do.</summary>

@@ -125,13 +125,12 @@ internal sealed class ModelZnodes(ModelKeys keys)
         if (Nodes[path].Stat.NumChildren == 0)
         {
             Remove(path);
+            keys.Advance();
         }
         else
         {
             Nodes = Nodes.SetItem(path, Nodes[path] with { Until = null });
         }
-
-        keys.Advance();
     }
 
     // Writes.

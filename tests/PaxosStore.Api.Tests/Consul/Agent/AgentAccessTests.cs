@@ -188,6 +188,37 @@ public sealed class AgentAccessTests : AgentTestBase
     }
 
     [Fact]
+    public async Task A_sync_brings_only_the_rights_that_have_changed_and_a_bounded_part_of_those()
+    {
+        await EnableAclsAsync();
+        var id = (await Root.OkAsync("PUT acl/policy " + Policy("write"))).Json["ID"];
+        var agent = await StartAgentAsync(RealConsul.ManagementToken);
+        var tokens = new List<string>();
+        while (tokens.Count < 20)
+        {
+            tokens.Add($"{(await Root.OkAsync("""PUT acl/token {"Policies":[{"Name":"wide"}]}""")).Json["SecretID"]}");
+            await agent.WithToken(tokens[^1]).OkAsync("GET agent/services");
+        }
+
+        var known = Get<KnownRights>().GetVersions();
+        await CreateTokenAsync("service", "unrelated");
+        Assert.Null(await Get<SyncLoop>().RequestAsync());
+        Assert.Equal(known, Get<KnownRights>().GetVersions());
+
+        await Root.OkAsync($"PUT acl/policy/{id} " + Policy("read"));
+        Assert.Null(await Get<SyncLoop>().RequestAsync());
+        var kept = Get<KnownRights>().GetVersions().IntersectBy(tokens.Select(AclToken.DigestOf), token => token.Key);
+        Assert.InRange(kept.Count(), 1, 5);
+        Assert.Empty(kept.Intersect(known));
+
+        static string Policy(string access)
+        {
+            var rules = Enumerable.Range(0, 1_000).Select(i => $$"""service "s{{i}}" { policy = "{{access}}" }""");
+            return JsonSerializer.Serialize(new { Name = "wide", Rules = string.Join('\n', rules) });
+        }
+    }
+
+    [Fact]
     public async Task An_outdated_instance_leaves_the_catalog_if_its_repair_is_denied()
     {
         await EnableAclsAsync();

@@ -1,6 +1,7 @@
 using PaxosStore.Api.Consul.Agent;
 using PaxosStore.Api.Consul.Checks;
 using PaxosStore.Kv.Consul;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 
@@ -155,6 +156,34 @@ public sealed class AgentHostTests : AgentTestBase
 
         Assert.Equal("web", ListStoredServices());
         Assert.Equal("[]", (await Server.OkAsync("GET health/service/web?passing")).Body);
+    }
+
+    [Fact]
+    public async Task A_maintenance_takes_effect_although_the_store_refuses_it()
+    {
+        var agent = await StartAgentAsync();
+        await agent.OkAsync(Register + Web);
+        var alarm = new AlarmCommand(Raise: true, MemberId: 1, AlarmKind.NoSpace);
+        await Host.Store.ExecuteAsync(alarm, default);
+
+        await agent.FailsAsync("PUT agent/service/maintenance/web?enable=true", 500, "is in effect on this host");
+
+        await agent.FailsAsync("GET agent/health/service/name/web", 503, "critical");
+        await Host.Store.ExecuteAsync(alarm with { Raise = false }, default);
+        await UntilAsync(Server, "health/checks/web", "Maintenance");
+    }
+
+    [Fact]
+    public async Task A_caller_with_a_short_timeout_gets_its_answers_during_an_outage()
+    {
+        using var link = new FaultyLink(Host.Address);
+        await (await StartAgentAsync(servers: [link.Url])).OkAsync(Register + Web);
+        using var balancer = new HttpClient { Timeout = TimeSpan.FromMilliseconds(700) };
+        var health = new Uri($"http://{Options.HttpEndPoint}/v1/agent/health/service/name/web");
+
+        link.IsCut = true;
+
+        await Poll.RetryAsync(() => balancer.GetStringAsync(health), e => e is TaskCanceledException);
     }
 
     [Fact]

@@ -87,5 +87,12 @@ public sealed class ScriptCheckTests : AgentTestBase
             check.Record.Definition.Contains("primary", StringComparison.Ordinal)
         );
         Assert.False(File.Exists(planted));
+
+        // A program that takes the ID of a file's check does not get the output of its script.
+        await agent.OkAsync("PUT agent/service/deregister/db");
+        await agent.OkAsync(
+            """PUT agent/check/register {"ID":"service:db:2","Name":"b","LocalScript":true,"Interval":"1s"}"""
+        );
+        await UntilAsync(agent, "agent/checks?filter=CheckID+matches+db", "define no script");
     }
 }

@@ -112,9 +112,11 @@ public sealed partial class SqlStorageTests
         await site.AssertFilledAsync("key/", 100);
     }
 
-    [SkippableFact]
+    [SkippableTheory]
     [Trait("Suite", "Long")]
-    public async Task A_write_that_has_arrived_counts_only_when_the_synchronous_replica_has_it()
+    [InlineData("pg_terminate_backend(pid, 30000)")]
+    [InlineData("pg_cancel_backend(pid)")]
+    public async Task A_write_that_has_arrived_counts_only_when_the_synchronous_replica_has_it(string endWait)
     {
         const string Waiting = "FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
         await using var site = new Site(await DatabaseAsync(Postgres));
@@ -133,7 +135,7 @@ public sealed partial class SqlStorageTests
             var unconfirmed = site.Cluster.PutAsync("a", "later", "value");
 
             // The commit is now visible, although no replica has it.
-            await site.ExecuteAsync($"SELECT pg_terminate_backend(pid, 30000) {Waiting}");
+            await site.ExecuteAsync($"SELECT {endWait} {Waiting}");
 
             await Poll.UntilAsync("the next session waits for the replica", async () =>
                 await site.ExecuteAsync($"SELECT pid {Waiting} AND query LIKE 'UPDATE%'") is not null
