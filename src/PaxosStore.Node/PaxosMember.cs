@@ -237,8 +237,8 @@ public sealed class PaxosMember : IAsyncDisposable
                 return await member.AskAsync<JoinStep>(joiner, new BeginJoin());
             });
 
-            // 3. Commit: write the identity file. After a crash before this write, the next start makes the same plan.
-            // After a later crash, it completes this one.
+            // 3. Commit: save a restored backup, set damaged files aside, and write the identity file. After a crash
+            // before that write, the next start makes the same plan. After a later crash, it completes this one.
             var identity = member._writers.Identity;
             var committed = await start.CommitAsync(
                 joined,
@@ -251,6 +251,7 @@ public sealed class PaxosMember : IAsyncDisposable
 
             // 4. Replay: rebuild the three roles from the journal, start the disk's workers, and apply the chosen
             // values that follow the snapshot. The newest ones stay in memory, and the learner applies them below.
+            // Load then hands that state to the facade, the journal's writer and the guard against split brain.
             var startup = committed.Replay(services.Applier, services.Workers, stopping);
             stopping.ThrowIfCancellationRequested();
             services.Load(startup);

@@ -105,6 +105,7 @@ internal sealed class JournalWriter(SqlStorage storage, IWriterSession session, 
             if (_lastRow != number)
             {
                 await insert().ConfigureAwait(false);
+                session.RequireDurableCommits();
                 await CompareAsync().ConfigureAwait(false);
             }
 
@@ -132,6 +133,7 @@ internal sealed class JournalWriter(SqlStorage storage, IWriterSession session, 
             try
             {
                 await table.TruncateAsync(Connection, PersistenceId!, through).ConfigureAwait(false);
+                session.RequireDurableCommits();
                 _firstRow = Math.Max(_firstRow, through + 1);
                 Report(_status with { DeletedThrough = Math.Max(through, _status.DeletedThrough) });
             }
@@ -220,7 +222,6 @@ internal sealed class JournalWriter(SqlStorage storage, IWriterSession session, 
             }
 
             await work().ConfigureAwait(false);
-            session.RequireDurableCommits();
         }
     }
 
@@ -253,6 +254,7 @@ internal sealed class JournalWriter(SqlStorage storage, IWriterSession session, 
 
         await CompareAsync().ConfigureAwait(false);
         await table.ConfirmAsync(Connection, journal).ConfigureAwait(false);
+        session.RequireDurableCommits();
         _isOpen = true;
     }
 

@@ -10,7 +10,6 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Machine;
-using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Consul.Endpoints;
@@ -54,8 +53,8 @@ internal sealed class AgentSyncEndpoint(
         var view = call.Account.Meter(store.View);
         var isOpen = view.Auth.IsOpen(ClientApi.Consul);
         var rights = isOpen ? [] : FindChangedRights(call, view, request.Tokens);
-        var reply = new SyncReply(ListEntries(call, view, request.Version), isOpen, rights);
-        await WriteAsync(call, reply, AgentJson.Default.SyncReply);
+        var reply = new SyncReply(ListEntries(agent.Node, view, request.Version), isOpen, rights);
+        await call.StreamJsonAsync(output => SyncReplyWriter.WriteAsync(output, reply), values: []);
     }
 
     private async Task RegisterAsync(ConsulCall call)
@@ -85,7 +84,10 @@ internal sealed class AgentSyncEndpoint(
             rights = new StoredRights(view, user, token?.User == user ? token : null).Copy(call.Account);
         }
 
-        await WriteAsync(call, rights, AgentJson.Default.TokenRights);
+        await call.WriteAsync(
+            JsonSerializer.SerializeToUtf8Bytes(rights, AgentJson.Default.TokenRights),
+            "application/json"
+        );
     }
 
     private async Task RenewAsync(ConsulCall call, SyncRequest request, CatalogView catalog)
@@ -176,9 +178,8 @@ internal sealed class AgentSyncEndpoint(
         }
     }
 
-    private static NodeEntries? ListEntries(ConsulCall call, KvView view, string knownVersion)
+    private static NodeEntries? ListEntries(string node, KvView view, string knownVersion)
     {
-        var node = RequireAgent(call).Node;
         var catalog = new CatalogView(view);
         var checks = catalog.ChecksOf(node).ToList();
 
@@ -192,8 +193,6 @@ internal sealed class AgentSyncEndpoint(
             return null;
         }
 
-        // The serializer decodes one service at a time, because one with many tags takes 30 times its stored size.
-        call.Account.Charge(MemoryFactors.PerDecodedByte * catalog.MeasureNode(node), scannedBytes: 0);
         var manifest = AgentLease.Find(catalog, node)?.Definition ?? "";
         return new NodeEntries(
             version,
@@ -270,14 +269,10 @@ internal sealed class AgentSyncEndpoint(
             is KvErrorCode.NoSpace
                 or KvErrorCode.NoMemory
                 or KvErrorCode.ShareExceeded
-                or KvErrorCode.NodeFull
                 or KvErrorCode.QuotaExceeded;
 
     private static AgentIdentity RequireAgent(ConsulCall call) =>
         call.Agent ?? throw ConsulException.BadRequest("Only an agent may use this endpoint");
-
-    private static Task WriteAsync<T>(ConsulCall call, T value, JsonTypeInfo<T> type) =>
-        call.WriteAsync(JsonSerializer.SerializeToUtf8Bytes(value, type), "application/json");
 
     private static async Task<T> ReadAsync<T>(ConsulCall call, JsonTypeInfo<T> type)
     {

@@ -83,9 +83,13 @@ internal sealed class CatalogEdit
     /// <item>Nor can it report results, so its failed services stay healthy in the catalog.</item>
     /// </list>
     /// </remarks>
-    public bool IsAgentNodeAbove(string node, long bytes) =>
-        CatalogView.MeasureNode(_reader.Root, node) > bytes
-        && Check(node, CatalogCheck.NodeAlive)?.IsAgentLease() == true;
+    public bool IsAgentNodeAbove(string node, long bytes)
+    {
+        return Measure(CatalogKeys.Services) + Measure(CatalogKeys.Checks) > bytes
+            && Check(node, CatalogCheck.NodeAlive)?.IsAgentLease() == true;
+
+        long Measure(byte table) => KeyTree.Measure(_reader.Root, KeyRange.Prefix(CatalogKeys.Of(table, node))).Bytes;
+    }
 
     /// <summary>Deletes the keys with a prefix, or makes the edit incomplete if they are too many.</summary>
     public void DeleteTree(byte[] prefix)
@@ -105,23 +109,20 @@ internal sealed class CatalogEdit
     /// </summary>
     public List<byte[]> ListTree(byte[] prefix)
     {
-        var count = _reader.CountUnder(prefix);
-        var copyBytes = _reader.MeasureCopies(KeyRange.Prefix(prefix), count);
         if (_state is null)
         {
-            // The list copies each packed key, also those that the caller may not read.
-            _reader.Budget?.Charge(copyBytes, scannedBytes: 0);
             return Keys.KeysUnder(prefix);
         }
 
-        _resultCopyBytes += copyBytes;
+        var count = _reader.CountUnder(prefix);
+        _resultCopyBytes += _reader.MeasureCopies(KeyRange.Prefix(prefix), count);
         _isIncomplete |= count > Costs.MaxResultRecords || _resultCopyBytes > Costs.MaxResultCopyBytes;
         return _isIncomplete ? [] : Keys.KeysUnder(prefix);
     }
 
     /// <summary>Charges a record of the reply, because the member builds a reply in memory.</summary>
     /// <param name="bytes">Its size.</param>
-    /// <param name="copyBytes">The memory of its own key and value, which it does not share if they were packed.</param>
+    /// <param name="copyBytes">The memory of its value, which it does not share if its key was packed.</param>
     public void ChargeReply(long bytes, long copyBytes = 0)
     {
         _reader.Budget?.Charge(copyBytes, scannedBytes: 0);
@@ -321,8 +322,10 @@ internal sealed class CatalogEdit
     /// <summary>Like <see cref="Put(CatalogCheck)"/>, for a registration, which a full node refuses.</summary>
     public void Register(CatalogCheck check)
     {
-        var isChanged = check != Check(check.Node, check.Id);
-        _isNodeFull |= isChanged && IsAgentNodeAbove(check.Node, Costs.MaxAgentNodeBytes);
+        // An agent needs its lease in order to clean up its node, and a maintenance takes traffic away.
+        var isExempt = check.IsAgentLease() || check == Check(check.Node, check.Id);
+        var extraBytes = check.Kind == CheckKind.Maintenance ? Costs.MaxAgentNodeBytes / Costs.PartDivisor : 0;
+        _isNodeFull |= !isExempt && IsAgentNodeAbove(check.Node, Costs.MaxAgentNodeBytes + extraBytes);
         Put(check);
     }
 

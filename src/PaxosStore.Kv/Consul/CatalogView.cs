@@ -249,9 +249,6 @@ public sealed class CatalogView(KvView view)
     public void Keep(ReadOnlySpan<char> text) =>
         view.Reader.Budget?.Charge(MemoryFactors.KeptStringBytes + (MemoryFactors.PerDecodedByte * text.Length), 0);
 
-    /// <summary>Returns the stored size of a node's services and checks, in bytes. O(log n).</summary>
-    public long MeasureNode(string node) => MeasureNode(view.Root, node);
-
     /// <summary>The services of a node.</summary>
     public IEnumerable<Recorded<CatalogService>> ServicesOf(string node) =>
         All(CatalogKeys.Of(CatalogKeys.Services, node), CatalogService.Read);
@@ -334,13 +331,6 @@ public sealed class CatalogView(KvView view)
         // The marker of a service or node is deleted with its last record. Returning 0 then would hide the deletion
         // from a blocking query. Use the revision of the marker's tombstone or, after compaction, an upper bound of it.
         return topic.Subject is null ? 0 : view.LastChange(topic.Range);
-    }
-
-    internal static long MeasureNode(KeyNode? root, string node)
-    {
-        return Measure(CatalogKeys.Of(CatalogKeys.Services, node)) + Measure(CatalogKeys.Of(CatalogKeys.Checks, node));
-
-        long Measure(byte[] prefix) => KeyTree.Measure(root, new KeyRange(prefix, KeyRange.After(prefix))).Bytes;
     }
 
     private static Recorded<AclPolicy> FromStart(AclPolicy policy) => new(policy, CreateRevision: 1, ModRevision: 1);

@@ -249,7 +249,7 @@ public sealed record ConsulKvOp(
         var content = edit.Keys.Find(key)!.Value;
         var revisions = edit.Keys.Revisions(key);
         var value = withValue ? content.Value : default;
-        edit.ChargeReply(key.Length + value.Length, KeyVersion.GetMaxCopyBytes(key.Length, value));
+        edit.ChargeReply(key.Length + value.Length, KeyVersion.GetMaxCopyBytes(keyLength: 0, value));
         return new ConsulEntry(
             Key: key.AsMemory(1 + edit.Apis.RootBytes),
             Stored: withValue ? content.Value : default(StoredValue?),

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Mvcc;
@@ -70,7 +71,7 @@ internal sealed class Edit(MvccReader stored, WorkBudget budget)
         var versions = stored.LiveUnder(prefix);
         var (first, count) = RanksUnder(_added, prefix);
         budget.Charge(versions.Count + count);
-        var keys = versions.Select(version => version.Key).Where(key => !_removed.Contains(key)).ToList();
+        var keys = versions.Select(TakeKey).Where(key => !_removed.Contains(key)).ToList();
         if (count > 0)
         {
             keys.AddRange(Enumerable.Range(first, count).Select(rank => _added[rank]));
@@ -191,6 +192,12 @@ internal sealed class Edit(MvccReader stored, WorkBudget budget)
         {
             _removed.Add(key);
         }
+    }
+
+    private byte[] TakeKey(KeyVersion version)
+    {
+        stored.Budget?.Charge(version.IsTemporary ? MemoryFactors.CopyBytes + version.Key.Length : 0, scannedBytes: 0);
+        return version.Key;
     }
 
     private static ImmutableSortedSet<byte[]>.Builder NewKeySet() =>

@@ -263,15 +263,17 @@ public class CatalogTests
         var refusal = _machine.RunUntilRefused(i => register with { Service = large with { Id = $"{i}" } });
 
         Assert.Equal(KvErrorCode.NodeFull, refusal);
-        Assert.InRange(Catalog.MeasureNode("n1"), Costs.MaxAgentNodeBytes, Costs.MaxAgentNodeBytes + 500_000);
+        Assert.Equal(1 + 21, Catalog.ServicesOf("n1").Count());
         Assert.Equal(KvErrorCode.NodeFull, _machine.Try(register with { Checks = [check with { Id = "new" }] }));
         Assert.Equal(
             KvErrorCode.NodeFull,
             _machine.Try(new CatalogTxnCommand([new CatalogOp(ConsulVerb.Set, 0, large)]))
         );
 
-        // What the host has registered goes on, also when it registers again.
+        // What the host has registered goes on, also when it registers again. So do its lease and a maintenance.
         Register("n1", "web", check);
+        Register("n1", "web", AgentLease with { Definition = "other files" });
+        Register("n1", "web", new CatalogCheck("n1", CatalogCheck.NodeMaintenance, "", Kind: CheckKind.Maintenance));
         _machine.Run(new CheckStatusCommand("n1", check.Id, CheckStatus.Critical, "a longer output", 0));
         var stored = Catalog.Check("n1", check.Id)!.Record;
         Assert.Equal((CheckStatus.Critical, check.Output), (stored.Status, stored.Output));

@@ -159,6 +159,28 @@ public sealed class AgentHostTests : AgentTestBase
     }
 
     [Fact]
+    public async Task The_agent_cleans_up_a_node_that_others_have_filled_while_it_was_down()
+    {
+        await (await StartAgentAsync()).OkAsync(Register + Web);
+        await StopAgentAsync();
+
+        // The clients get 120 MiB. Decoded all at once, the tags alone would take more.
+        Host.Store.Memory.LimitBytes = 384 << 20;
+        var tags = string.Join(',', Enumerable.Repeat("\"\"", 150_000));
+        for (var i = 0; i < 24; i++)
+        {
+            var service = $$"""{"ID":"e{{i}}","Service":"evil","Tags":[{{tags}}]}""";
+            await Server.OkAsync(
+                $$"""PUT catalog/register {"Node":"app","SkipNodeUpdate":true,"Service":{{service}}}"""
+            );
+        }
+
+        await StartAgentAsync();
+
+        await Poll.UntilAsync("only the host's service is left", () => ListStoredServices() == "web");
+    }
+
+    [Fact]
     public async Task A_maintenance_takes_effect_although_the_store_refuses_it()
     {
         var agent = await StartAgentAsync();
