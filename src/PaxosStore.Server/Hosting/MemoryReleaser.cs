@@ -1,3 +1,4 @@
+using System.Runtime;
 using Microsoft.Extensions.Hosting;
 
 namespace PaxosStore.Server.Hosting;
@@ -17,6 +18,11 @@ internal sealed class MemoryReleaser(TimeProvider time) : BackgroundService
 
     // Only a compaction returns memory, and it stops all threads. Its pause must stay far below the election timeout.
     private const long MaxCompactedBytes = 96 << 20;
+
+    // The runtime also compacts by itself, when most of the old generation is free. That happens after millions of keys
+    // have been packed, and the peers would then elect another leader. So a larger heap is compacted only if memory
+    // runs out.
+    private const long MaxSelfCompactingBytes = 512 << 20;
 
     private static readonly TimeSpan Period = TimeSpan.FromSeconds(3);
 
@@ -82,6 +88,8 @@ internal sealed class MemoryReleaser(TimeProvider time) : BackgroundService
         while (await timer.WaitForNextTickAsync(CancellationToken.None))
         {
             var committed = GC.GetGCMemoryInfo().TotalCommittedBytes;
+            GCSettings.LatencyMode =
+                committed > MaxSelfCompactingBytes ? GCLatencyMode.SustainedLowLatency : GCLatencyMode.Interactive;
             switch (Sample(GC.GetTotalAllocatedBytes(), GC.GetTotalMemory(forceFullCollection: false), committed))
             {
                 case Collection.Young:
