@@ -109,7 +109,7 @@ internal sealed class PostgresSession(string connectionString, string table) : I
     }
 
     /// <summary>
-    /// If somebody cancels a commit's wait for a synchronous replica, PostgreSQL reports success and only adds a warning.
+    /// If somebody cancels a commit's wait for a synchronous replica, PostgreSQL reports success with a warning.
     /// The vote would leave, and a failover could lose it. The next session waits for the replica again.
     /// </summary>
     public void RequireDurableCommits()

@@ -20,7 +20,7 @@ using Xunit.Abstractions;
 namespace PaxosStore.MultiNode.Tests;
 
 /// <summary>
-/// A scenario in which each role has a node with an embedded member and a facade actor. Each step talks to the facade
+/// A scenario in which each role has a node with an embedded member and a facade actor. Puts and gets go to the facade
 /// actor of the calling role, through a probe of Akka.TestKit.Xunit2.
 /// </summary>
 /// <param name="output">Gets the story.</param>

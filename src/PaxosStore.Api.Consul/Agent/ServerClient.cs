@@ -131,7 +131,7 @@ internal sealed class ServerClient(AgentOptions options, ServerSelector servers,
 
     /// <summary>
     /// Notices an outage by any request, also by a sync or by one whose program has left. If only a program that waits
-    /// for the agent's whole patience could reveal it, a load balancer with a shorter timeout would never get an answer.
+    /// for the agent's whole patience could reveal it, a load balancer with a shorter timeout would get no answer.
     /// </summary>
     private async Task<HttpResponseMessage> SendOwnAsync(
         BufferedRequest request,

@@ -9,7 +9,7 @@ using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Consul.AgentSupport;
 
-/// <summary>Tells the version and the size of a caller's <see cref="TokenRights"/> before a member copies them.</summary>
+/// <summary>Tells the version and size of a caller's <see cref="TokenRights"/> before a member copies them.</summary>
 /// <remarks>
 /// The version depends only on this caller's rights. If it were the revision of all users and roles, each new token
 /// would make every agent fetch the rules of all its known tokens within the same two seconds.
