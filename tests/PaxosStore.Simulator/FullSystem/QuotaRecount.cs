@@ -11,12 +11,10 @@ internal static class QuotaRecount
     public static Footprint Of(KvView view, PrefixQuota quota) =>
         Footprint.Sum(ListRecords(view, quota).Select(key => Measure(view, key)));
 
-    /// <summary>Counts only the keys, the znodes and their child counters, without lock delays and timers.</summary>
+    /// <summary>Counts all but the lock delays, which no limit may refuse, and which therefore pay for no data.</summary>
     public static Footprint OfData(KvView view, PrefixQuota quota) =>
         Footprint.Sum(
-            ListRecords(view, quota)
-                .Where(key => key.Space == KeySpace.User || key.Name.Span[0] is (byte)'n' or (byte)'b' or (byte)'c')
-                .Select(key => Measure(view, key))
+            ListRecords(view, quota).Where(key => key.Space != KeySpace.Catalog).Select(key => Measure(view, key))
         );
 
     private static Footprint Measure(KvView view, KeyVersion key)
