@@ -126,17 +126,20 @@ internal sealed class Edit(MvccReader stored, WorkBudget budget)
     /// Replaces the keys of an index, which have no values. Those that stay are not touched: a key that is deleted and
     /// put again counts as <see cref="AddedData"/>, so a full store would refuse a change that adds nothing.
     /// </summary>
-    public void ReplaceIndex(IEnumerable<byte[]> before, IReadOnlyCollection<byte[]> after)
+    public void ReplaceIndex(IEnumerable<byte[]> before, IEnumerable<byte[]> after)
     {
-        var kept = new SortedSet<byte[]>(after, ByteOrder.Instance);
-        foreach (var key in before.Where(key => !kept.Contains(key)))
-        {
-            Delete(key);
-        }
-
+        // Each key repeats the ID of its record, so all of them can be far larger than the command. Put each as it is
+        // made, so that the limit of one command ends the list before it exhausts the heap.
+        var kept = new SortedSet<byte[]>(ByteOrder.Instance);
         foreach (var key in after)
         {
             Put(key, default);
+            kept.Add(key);
+        }
+
+        foreach (var key in before.Where(key => !kept.Contains(key)))
+        {
+            Delete(key);
         }
     }
 
