@@ -22,8 +22,13 @@ internal sealed class JournalTable : IJournalTable
     // A truncation may delete gigabytes, so it gets more time than a write.
     private const int DeletionSeconds = 60;
 
+    // SQLite deletes at most about this much in one transaction.
+    private const int StepBytes = 1 << 20;
+    private const int StepRows = 2000;
+
     private readonly SqlStorage _storage;
     private readonly string _id;
+    private readonly string _message;
     private readonly string _number;
     private readonly string _ordering;
     private readonly string _tags;
@@ -37,6 +42,7 @@ internal sealed class JournalTable : IJournalTable
         _storage = storage;
         Name = hasSchema ? $"{Quote(tables.SchemaName!)}.{Quote(journal.Name)}" : Quote(journal.Name);
         _id = Quote(journal.ColumnNames.PersistenceId);
+        _message = Quote(journal.ColumnNames.Message);
         _number = Quote(journal.ColumnNames.SequenceNumber);
         _ordering = Quote(journal.ColumnNames.Ordering);
         _tags = Quote(journal.ColumnNames.Tags);
@@ -47,6 +53,16 @@ internal sealed class JournalTable : IJournalTable
     public string Name { get; }
 
     private string LastWrite => $"(SELECT max({_number}) FROM {Name} WHERE {_id} = @p0)";
+
+    /// <summary>Gets the SQL for the last row of SQLite's next step. A step has at least one row.</summary>
+    private string StepEnd =>
+        $"""
+            (SELECT max(number) FROM (
+                SELECT number, sum(bytes) OVER (ORDER BY number) - bytes AS position FROM (
+                    SELECT {_number} AS number, length({_message}) AS bytes FROM {Name}
+                    WHERE {_id} = @p0 ORDER BY {_number} LIMIT {StepRows}))
+            WHERE position < {StepBytes})
+            """;
 
     public Task<IReadOnlyList<StoredJournal>> ListAsync() =>
         ConnectAsync<IReadOnlyList<StoredJournal>>(async connection =>
@@ -110,18 +126,34 @@ internal sealed class JournalTable : IJournalTable
         );
 
     /// <summary>Returns whether it has deleted any row.</summary>
+    /// <remarks>
+    /// SQLite overwrites deleted rows through its log, so one transaction would need as much free disk as it deletes.
+    /// A member on a short disk could never truncate its journal. So SQLite deletes in steps, which reuse the log. The
+    /// oldest rows go first, so that a crash leaves a journal without a gap.
+    /// </remarks>
     private async Task<bool> EraseAsync(DbConnection connection, string condition, string persistenceId, long number)
     {
         var sql = $"DELETE FROM {Name} WHERE {_id} = @p0 AND {condition}";
-        await using var command = connection.CreateCommand(sql, persistenceId, number);
-        command.CommandTimeout = DeletionSeconds;
-        var count = await command.ExecuteNonQueryAsync().ConfigureAwait(false);
-        if (!_storage.IsServer)
+        if (_storage.IsServer)
         {
-            await SqliteFile.EmptyLogAsync(connection).ConfigureAwait(false);
+            return await TryDeleteAsync(sql).ConfigureAwait(false);
         }
 
-        return count > 0;
+        var hasDeleted = false;
+        while (await TryDeleteAsync($"{sql} AND {_number} <= {StepEnd}").ConfigureAwait(false))
+        {
+            hasDeleted = true;
+        }
+
+        await SqliteFile.EmptyLogAsync(connection).ConfigureAwait(false);
+        return hasDeleted;
+
+        async Task<bool> TryDeleteAsync(string statement)
+        {
+            await using var command = connection.CreateCommand(statement, persistenceId, number);
+            command.CommandTimeout = DeletionSeconds;
+            return await command.ExecuteNonQueryAsync().ConfigureAwait(false) > 0;
+        }
     }
 
     /// <summary>Leaves the caller's thread, because SQLite's driver blocks even in its asynchronous methods.</summary>

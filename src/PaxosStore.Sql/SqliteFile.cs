@@ -24,6 +24,9 @@ internal static class SqliteFile
     /// <summary>SQLITE_BUSY: another connection holds a lock.</summary>
     public const int Busy = 5;
 
+    /// <summary>SQLITE_FULL: the disk had no space for a write, and SQLite has rolled back its transaction.</summary>
+    public const int Full = 13;
+
     private const string WaitForLocks = "PRAGMA busy_timeout = 2000";
     private const string NoFile = "--storage-connection names no SQLite file: set it to Data Source=<file>";
 
@@ -41,6 +44,24 @@ internal static class SqliteFile
         }
 
         return !File.Exists(path);
+    }
+
+    /// <summary>
+    /// Creates the file if it is missing, so that only its owner can read it. SQLite would let every user read the
+    /// values. It gives the log's files the mode of this one.
+    /// </summary>
+    public static void Create(string connectionString)
+    {
+        var path = PathOf(connectionString);
+        try
+        {
+            // This never opens an existing file, because closing that would release SQLite's locks in this process.
+            Durable.OpenPrivate(path, FileMode.CreateNew, FileShare.ReadWrite).Dispose();
+        }
+        catch (IOException) when (File.Exists(path))
+        {
+            // The file keeps the mode that it has.
+        }
     }
 
     /// <summary>Applies <see cref="Settings"/> to an open connection.</summary>

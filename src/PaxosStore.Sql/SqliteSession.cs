@@ -30,6 +30,7 @@ internal sealed class SqliteSession(string connectionString, string table) : IWr
 
     public async Task OpenAsync()
     {
+        SqliteFile.Create(connectionString);
         _connection = new SqliteConnection(SqliteFile.WithoutPool(connectionString))
         {
             DefaultTimeout = TimeoutSeconds,
@@ -67,13 +68,14 @@ internal sealed class SqliteSession(string connectionString, string table) : IWr
     }
 
     /// <summary>
-    /// Only the lock of another connection may pass. After a failed fsync, a row can be visible although the disk lacks
-    /// it, so no later session can find out whether the write has arrived.
+    /// Only the lock of another connection and a full disk may pass. After a failed fsync, a row can be visible
+    /// although the disk lacks it, so no later session can find out whether the write has arrived.
     /// </summary>
     public DatabaseError Describe(Exception failure)
     {
         var cause = failure is AggregateException all ? all.InnerExceptions[^1] : failure.GetBaseException();
-        return new DatabaseError(cause.Message, MayPass: cause is SqliteException { SqliteErrorCode: SqliteFile.Busy });
+        var mayPass = cause is SqliteException { SqliteErrorCode: SqliteFile.Busy or SqliteFile.Full };
+        return new DatabaseError(cause.Message, mayPass);
     }
 
     public void Close()
@@ -92,16 +94,22 @@ internal sealed class SqliteSession(string connectionString, string table) : IWr
 
     private static FileStream TakeLock(string path)
     {
+        var options = new FileStreamOptions
+        {
+            Mode = FileMode.OpenOrCreate,
+            Access = FileAccess.Read,
+            Share = FileShare.None,
+            Options = FileOptions.DeleteOnClose,
+        };
+        if (!OperatingSystem.IsWindows())
+        {
+            // Whoever can open the file can lock it, and so keep the member from starting.
+            options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+        }
+
         try
         {
-            return new FileStream(
-                path,
-                FileMode.OpenOrCreate,
-                FileAccess.Read,
-                FileShare.None,
-                bufferSize: 0,
-                FileOptions.DeleteOnClose
-            );
+            return new FileStream(path, options);
         }
         catch (IOException e)
         {

@@ -1,4 +1,8 @@
+using System.Runtime.Versioning;
 using System.Text;
+using Akka.Actor.Setup;
+using Akka.Configuration;
+using Microsoft.Data.Sqlite;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Logging.Testing;
 using PaxosStore.Kv;
@@ -350,6 +354,83 @@ public sealed partial class SqlStorageTests
         await site.Cluster.LogsAsync("a", "the journal is complete again");
         await site.RestartAsync("a");
         await site.AssertFilledAsync("key/", 20);
+    }
+
+    /// <summary>SQLite drops all commits behind a damaged frame of its log, and reports nothing.</summary>
+    [Fact]
+    [Trait("Suite", "Long")]
+    public async Task A_start_after_a_crash_notices_that_the_database_has_dropped_old_commits()
+    {
+        await using var site = new Site(await DatabaseAsync(Sqlite));
+        await site.FormAsync("a");
+        await site.Cluster.FillAsync("a", "key/", 20);
+        var last = (await site.ReadRowsAsync())[^1].Number;
+        await UntilAsync(() => site.ReadIdentity("a").Extent.LastWrite >= last);
+        site.Cluster["a"].Abort();
+        await site.Cluster.StopAsync("a");
+        await site.ExecuteAsync($"DELETE FROM journal WHERE sequence_number >= {last}");
+
+        var refusal = Assert.Throws<MemberStartupException>(() => site.Start("a", ["a"]));
+
+        Assert.Contains($"lacks the records after {last - 1}", refusal.Message, StringComparison.Ordinal);
+    }
+
+    [SkippableFact]
+    [Trait("Suite", "Long")]
+    [UnsupportedOSPlatform("windows")]
+    public async Task Only_the_owner_can_read_the_files_of_SQLite()
+    {
+        Skip.If(OperatingSystem.IsWindows(), "Windows has no modes");
+        await using var site = new Site(await DatabaseAsync(Sqlite));
+        await site.FormAsync("a");
+
+        var modes = Directory.GetFiles(_path, "any.db*").Select(File.GetUnixFileMode);
+
+        Assert.Equal(Enumerable.Repeat(UnixFileMode.UserRead | UnixFileMode.UserWrite, 4), modes);
+    }
+
+    [Fact]
+    [Trait("Suite", "Long")]
+    public async Task A_truncation_in_SQLite_needs_little_free_disk()
+    {
+        const string Fill = """
+            WITH RECURSIVE numbers(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM numbers WHERE n < 61)
+            INSERT INTO journal (deleted, persistence_id, sequence_number, created, message)
+            SELECT false, 'long', n, 0, randomblob(500000) FROM numbers;
+            PRAGMA wal_checkpoint(TRUNCATE);
+            CREATE TEMP TRIGGER measure AFTER DELETE ON journal BEGIN SELECT measure_log(); END
+            """;
+        await using var site = new Site(await DatabaseAsync(Sqlite));
+        await site.FormAsync("a");
+        await site.Cluster.StopAsync("a");
+        await using var connection = new SqliteConnection(SqliteFile.WithoutPool(site.Sql.Connection));
+        var largestLog = 0L;
+        connection.CreateFunction("measure_log", () =>
+            largestLog = Math.Max(largestLog, new FileInfo($"{connection.DataSource}-wal").Length)
+        );
+        await connection.OpenAsync();
+        await connection.ExecuteAsync($"{SqliteFile.Settings}; {Fill}");
+        var table = new JournalTable(site.Sql, site.Sql.AddPlugin(Config.Empty, ActorSystemSetup.Empty).Config);
+
+        await table.TruncateAsync(connection, "long", through: 60);
+
+        Assert.Equal(61L, await site.ExecuteAsync("SELECT min(sequence_number) FROM journal WHERE created = 0"));
+        Assert.InRange(largestLog, 1, 8 << 20);
+    }
+
+    [Fact]
+    [Trait("Suite", "Long")]
+    public async Task A_full_disk_ends_a_session_of_SQLite_but_not_the_member()
+    {
+        using var session = new SqliteSession((await DatabaseAsync(Sqlite)).Connection, "journal");
+        await session.OpenAsync();
+        await session.Connection.ExecuteAsync("CREATE TABLE journal (message); PRAGMA max_page_count = 10");
+
+        var full = await Assert.ThrowsAsync<SqliteException>(() =>
+            session.Connection.ExecuteAsync("INSERT INTO journal VALUES (randomblob(500000))")
+        );
+
+        Assert.True(session.Describe(full).MayPass);
     }
 
     /// <summary>A gap at the beginning is what remains if a truncation deletes the rows before lost commits.</summary>
