@@ -20,7 +20,8 @@ public interface IJournalDatabase
     /// <exception cref="MemberStartupException">The connection string names no usable file.</exception>
     bool IsMissing(string dataDirectory);
 
-    /// <summary>Returns the plug-in's table, given a configuration from <see cref="AddPlugin"/>.</summary>
+    /// <summary>Returns the plug-in's table. It does not connect yet.</summary>
+    /// <param name="config">A configuration of Akka, which may rename the table.</param>
     IJournalTable OpenTable(Config config);
 
     /// <summary>Returns the server's own error, or null if it accepts writes.</summary>

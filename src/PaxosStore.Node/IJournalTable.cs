@@ -18,6 +18,9 @@ public sealed record StoredJournal(string PersistenceId, long LastWrite, bool Is
 /// </summary>
 public interface IJournalTable
 {
+    /// <summary>Returns whether the database has the table and its index.</summary>
+    Task<bool> ExistsAsync();
+
     /// <summary>Lists the journals of all members, beginning with the one that has the newest row.</summary>
     Task<IReadOnlyList<StoredJournal>> ListAsync();
 

@@ -22,9 +22,9 @@ internal sealed class JournalTable : IJournalTable
     // A truncation may delete gigabytes, so it gets more time than a write.
     private const int DeletionSeconds = 60;
 
-    // SQLite deletes at most about this much in one transaction.
-    private const int StepBytes = 1 << 20;
-    private const int StepRows = 2000;
+    // A page is what a replay holds in memory, and what SQLite deletes in one transaction.
+    private const int PageBytes = 1 << 20;
+    private const int PageRows = 2000;
 
     private readonly SqlStorage _storage;
     private readonly string _id;
@@ -54,15 +54,15 @@ internal sealed class JournalTable : IJournalTable
 
     private string LastWrite => $"(SELECT max({_number}) FROM {Name} WHERE {_id} = @p0)";
 
-    /// <summary>Gets the SQL for the last row of SQLite's next step. A step has at least one row.</summary>
-    private string StepEnd =>
-        $"""
-            (SELECT max(number) FROM (
-                SELECT number, sum(bytes) OVER (ORDER BY number) - bytes AS position FROM (
-                    SELECT {_number} AS number, length({_message}) AS bytes FROM {Name}
-                    WHERE {_id} = @p0 ORDER BY {_number} LIMIT {StepRows}))
-            WHERE position < {StepBytes})
-            """;
+    public Task<bool> ExistsAsync() =>
+        ConnectAsync(async connection =>
+        {
+            // The plug-in creates the table and its index in two commits.
+            var sql = _storage.IsServer
+                ? "SELECT 1 FROM pg_index WHERE indrelid = to_regclass(@p0) AND indisunique AND indnkeyatts = 2"
+                : "SELECT 1 FROM sqlite_schema WHERE type = 'index' AND '\"' || tbl_name || '\"' = @p0";
+            return await connection.QueryAsync(sql, Name).ConfigureAwait(false) is not [];
+        });
 
     public Task<IReadOnlyList<StoredJournal>> ListAsync() =>
         ConnectAsync<IReadOnlyList<StoredJournal>>(async connection =>
@@ -93,6 +93,13 @@ internal sealed class JournalTable : IJournalTable
     public Task TruncateAsync(DbConnection connection, string persistenceId, long through) =>
         EraseAsync(connection, $"{_number} <= @p1", persistenceId, through);
 
+    /// <summary>Returns the last row of the first page of a range, or null if the range has no row.</summary>
+    public Task<long?> FindPageEndAsync(string persistenceId, long first, long last) =>
+        ConnectAsync(async connection =>
+            (await connection.QueryAsync(SelectPageEnd(first, last), persistenceId).ConfigureAwait(false))[0][0]
+            as long?
+        );
+
     public async Task<StoredExtent> ReadExtentAsync(DbConnection connection, string persistenceId, long known)
     {
         var sql = $"""
@@ -119,6 +126,17 @@ internal sealed class JournalTable : IJournalTable
 
     private static string Quote(string name) => $"\"{name}\"";
 
+    /// <summary>A page ends with the row that fills it, so it has at least one.</summary>
+    private string SelectPageEnd(long first, long last) =>
+        $"""
+            SELECT max(number) FROM (
+                SELECT number, sum(bytes) OVER (ORDER BY number) - bytes AS bytes_before FROM (
+                    SELECT {_number} AS number, length({_message}) AS bytes FROM {Name}
+                    WHERE {_id} = @p0 AND {_number} BETWEEN {first} AND {last} ORDER BY {_number} LIMIT {PageRows}
+                ) AS sizes
+            ) AS positions WHERE bytes_before < {PageBytes}
+            """;
+
     private Task<int> SetLastTagsAsync(DbConnection connection, string persistenceId, string tags) =>
         connection.ExecuteAsync(
             $"UPDATE {Name} SET {_tags} = {tags} WHERE {_id} = @p0 AND {_number} = {LastWrite}",
@@ -128,7 +146,7 @@ internal sealed class JournalTable : IJournalTable
     /// <summary>Returns whether it has deleted any row.</summary>
     /// <remarks>
     /// SQLite overwrites deleted rows through its log, so one transaction would need as much free disk as it deletes.
-    /// A member on a short disk could never truncate its journal. So SQLite deletes in steps, which reuse the log. The
+    /// A member on a short disk could never truncate its journal. So SQLite deletes pages, which reuse the log. The
     /// oldest rows go first, so that a crash leaves a journal without a gap.
     /// </remarks>
     private async Task<bool> EraseAsync(DbConnection connection, string condition, string persistenceId, long number)
@@ -140,7 +158,7 @@ internal sealed class JournalTable : IJournalTable
         }
 
         var hasDeleted = false;
-        while (await TryDeleteAsync($"{sql} AND {_number} <= {StepEnd}").ConfigureAwait(false))
+        while (await TryDeleteAsync($"{sql} AND {_number} <= ({SelectPageEnd(1, number)})").ConfigureAwait(false))
         {
             hasDeleted = true;
         }

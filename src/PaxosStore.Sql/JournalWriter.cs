@@ -14,8 +14,8 @@ namespace PaxosStore.Sql;
 /// <list type="bullet">
 /// <item>The last row is the known one: an interrupted write has not arrived, and the writer repeats it.</item>
 /// <item>The last row is the current write: it has arrived.</item>
-/// <item>The known row is missing: the database has lost commits. The writer goes on behind the gap, which a start
-/// would detect as damage. The member closes the gap with a snapshot; see <c>LostFileMonitor</c>.</item>
+/// <item>The known row or the first is missing: the database has lost commits. The writer goes on, although a start
+/// would detect damage. The member closes the gap with a snapshot; see <c>LostFileMonitor</c>.</item>
 /// <item>Another process has written the last row, or holds the lock: the member stops.</item>
 /// </list>
 /// </remarks>
@@ -37,6 +37,9 @@ internal sealed class JournalWriter(SqlStorage storage, IWriterSession session, 
     // The rows that the database had at the last comparison. After a loss, they end before the last write.
     private long _firstRow;
     private long _lastRow;
+
+    // The last row that this process has tried to delete. The outcome of that attempt may be unknown.
+    private long _mayLackThrough;
 
     /// <summary>Gets the ID with which this process marks its rows.</summary>
     public string Id { get; } = Guid.NewGuid().ToString("N");
@@ -132,6 +135,7 @@ internal sealed class JournalWriter(SqlStorage storage, IWriterSession session, 
         {
             try
             {
+                _mayLackThrough = Math.Max(_mayLackThrough, through);
                 await table.TruncateAsync(Connection, PersistenceId!, through).ConfigureAwait(false);
                 session.RequireDurableCommits();
                 _firstRow = Math.Max(_firstRow, through + 1);
@@ -274,8 +278,10 @@ internal sealed class JournalWriter(SqlStorage storage, IWriterSession session, 
             );
         }
 
-        // A lost truncation counts too, because it brings erased values back.
-        if ((known > 0 && !stored.HasKnown) || stored.First < _firstRow)
+        // A cleanup job deletes the oldest rows. A lost truncation counts too, because it brings erased values back.
+        var latestFirst = Math.Max(_firstRow, Math.Max(_mayLackThrough, _status.LostThrough) + 1);
+        var lacksOldest = _firstRow > 0 && stored.First > latestFirst;
+        if ((known > 0 && !stored.HasKnown) || lacksOldest || stored.First < _firstRow)
         {
             Report(_status with { LostThrough = _lastWrite });
         }

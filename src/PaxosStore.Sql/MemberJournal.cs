@@ -7,7 +7,6 @@ using Akka.Event;
 using Akka.Persistence;
 using Akka.Persistence.Sql.Config;
 using Akka.Persistence.Sql.Db;
-using Akka.Persistence.Sql.Journal;
 using Akka.Persistence.Sql.Journal.Dao;
 using Akka.Streams;
 using LinqToDB;
@@ -27,7 +26,7 @@ internal sealed class WriterSetup(JournalWriter writer) : Setup
 /// and does not fail it. Akka.Persistence would stop the acceptor at a failure.
 /// </summary>
 [SuppressMessage("Design", "CA1001", Justification = "The token source outlives the actor, and its timer ends it.")]
-internal sealed class MemberJournal : SqlWriteJournal
+internal sealed class MemberJournal : PagedJournal
 {
     // A stop cancels no statement, because Npgsql can throw inside the cancellation. A write that has begun ends within
     // this time, by the timeout of its session.

@@ -11,12 +11,11 @@ internal static class PostgresProbe
     public const string SharesSessions =
         "a pooler shares one session between its clients; connect directly, or set its pool_mode to session";
 
-    private static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(10);
+    private const int TimeoutSeconds = 10;
 
     /// <summary>Returns the database's own error, or null if it accepts writes.</summary>
     public static async Task<DatabaseError?> FindErrorAsync(string connectionString)
     {
-        using var timeout = new CancellationTokenSource(ProbeTimeout);
         await using var first = new NpgsqlConnection();
         await using var second = new NpgsqlConnection();
         try
@@ -24,7 +23,7 @@ internal static class PostgresProbe
             // A pooler that shares sessions usually gives the second connection the one that has just become idle.
             first.ConnectionString = connectionString;
             second.ConnectionString = connectionString;
-            var session = await FindWritableSessionAsync(first, timeout.Token).ConfigureAwait(false);
+            var session = await FindWritableSessionAsync(first).ConfigureAwait(false);
             if (session is null)
             {
                 // The pool would return to this server, although the name may lead to a new primary by then.
@@ -32,7 +31,7 @@ internal static class PostgresProbe
                 return new DatabaseError(ReadOnly, MayPass: true);
             }
 
-            var other = await FindWritableSessionAsync(second, timeout.Token).ConfigureAwait(false);
+            var other = await FindWritableSessionAsync(second).ConfigureAwait(false);
             return session == other ? new DatabaseError(SharesSessions, MayPass: false) : null;
         }
         catch (Exception e) when (e is ArgumentException or FormatException)
@@ -43,9 +42,7 @@ internal static class PostgresProbe
         catch (Exception e)
         {
             NpgsqlConnection.ClearPool(first);
-            return timeout.IsCancellationRequested
-                ? new DatabaseError($"no answer within {ProbeTimeout.TotalSeconds} s", MayPass: true)
-                : new DatabaseError(e.GetBaseException().Message, MayPass: !IsRefusal(e));
+            return new DatabaseError(e.GetBaseException().Message, MayPass: !IsRefusal(e));
         }
     }
 
@@ -53,11 +50,13 @@ internal static class PostgresProbe
     private static bool IsRefusal(Exception failure) =>
         failure is PostgresException { SqlState: ['2', '8', ..] or ['3', 'D', ..] };
 
-    private static async Task<int?> FindWritableSessionAsync(NpgsqlConnection connection, CancellationToken timeout)
+    private static async Task<int?> FindWritableSessionAsync(NpgsqlConnection connection)
     {
         const string Sql = "SELECT pg_backend_pid() WHERE current_setting('transaction_read_only') = 'off'";
-        await connection.OpenAsync(timeout).ConfigureAwait(false);
-        await using var command = new NpgsqlCommand(Sql, connection);
-        return await command.ExecuteScalarAsync(timeout).ConfigureAwait(false) as int?;
+
+        // The driver limits the wait for each host. A shorter limit of ours would keep it from trying the next one.
+        await connection.OpenAsync().ConfigureAwait(false);
+        await using var command = new NpgsqlCommand(Sql, connection) { CommandTimeout = TimeoutSeconds };
+        return await command.ExecuteScalarAsync().ConfigureAwait(false) as int?;
     }
 }

@@ -29,7 +29,8 @@ internal sealed record SqlStorage(string Provider, string Connection) : IJournal
             : new DataOptions()
                 .UseConnectionString(Provider, SqliteFile.WithoutPool(Connection))
                 .UseAfterConnectionOpened(SqliteFile.Configure);
-        return (AddDefaults(config), setup.And(new DataOptionsSetup(database)));
+        var table = new TableSetup(new JournalTable(this, AddDefaults(config)));
+        return (AddDefaults(config), setup.And(new DataOptionsSetup(database)).And(table));
     }
 
     /// <inheritdoc/>
@@ -43,7 +44,7 @@ internal sealed record SqlStorage(string Provider, string Connection) : IJournal
     }
 
     /// <inheritdoc/>
-    public IJournalTable OpenTable(Config config) => new JournalTable(this, config);
+    public IJournalTable OpenTable(Config config) => new JournalTable(this, AddDefaults(config));
 
     /// <inheritdoc/>
     public bool IsMissing(string dataDirectory) => !IsServer && SqliteFile.IsMissing(Connection, dataDirectory);

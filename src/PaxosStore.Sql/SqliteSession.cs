@@ -56,15 +56,24 @@ internal sealed class SqliteSession(string connectionString, string table) : IWr
     /// <summary>SQLite would go on to commit into a file that a cleanup job has deleted.</summary>
     public Task<string?> CheckAsync()
     {
-        foreach (var (path, status) in _files)
+        if (Array.Find(_files, file => !IsInPlace(file)).Path is not { } lost)
         {
-            if (!File.Exists(path) || (status is { } opened && FileStatus.Of(path)?.IsSameFile(opened) == false))
-            {
-                throw new SessionException($"{path} has been deleted or replaced", mayPass: true);
-            }
+            return Task.FromResult<string?>(null);
         }
 
-        return Task.FromResult<string?>(null);
+        // The log belongs to the former file. SQLite would apply it to a backup that has taken that file's place. The
+        // last rows would then hide the loss, in a file that no start can read.
+        if (_files is [_, var log] && IsInPlace(log))
+        {
+            File.Delete(log.Path);
+            File.Delete($"{_files[0].Path}-shm");
+        }
+
+        throw new SessionException($"{lost} has been deleted or replaced", mayPass: true);
+
+        static bool IsInPlace((string Path, FileStatus? Status) file) =>
+            File.Exists(file.Path)
+            && (file.Status is not { } opened || FileStatus.Of(file.Path)?.IsSameFile(opened) != false);
     }
 
     /// <summary>

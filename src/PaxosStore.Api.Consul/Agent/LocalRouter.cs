@@ -77,8 +77,8 @@ internal sealed class LocalRouter(HostEndpoint host, AgentProxy proxy, BodyBudge
         }
     }
 
-    /// <summary>A request without an account. Its reply is a part of the host's state, whose size is limited.</summary>
-    private sealed class LocalCall(HttpContext http, ConsulOptions options, MemoryStream body)
+    /// <summary>A request without an account. The agent's budget for bodies pays for its input.</summary>
+    private sealed class LocalCall(HttpContext http, ConsulOptions options, BodyBudget.Buffer body)
         : ConsulCall(http, options)
     {
         internal override Func<T, bool> Filter<T>() =>
@@ -87,11 +87,15 @@ internal sealed class LocalRouter(HostEndpoint host, AgentProxy proxy, BodyBudge
         internal override async ValueTask<byte[]> ReadJsonBodyAsync()
         {
             await CopyBodyAsync(body, MaxRequestBytes, onGrowth: null);
-            return body.ToArray();
+            return body.BeginDecoding();
         }
 
-        internal override Task WriteJsonAsync<T>(T value, int status = StatusCodes.Status200OK) =>
-            WriteAsync(ConsulJson.Serialize(value, Has("pretty")), "application/json", status);
+        internal override Task WriteJsonAsync<T>(T value, int status = StatusCodes.Status200OK)
+        {
+            Http.Response.StatusCode = status;
+            Http.Response.ContentType = "application/json";
+            return ConsulJson.WriteAsync(Http.Response.BodyWriter, value, Has("pretty"), Aborted);
+        }
 
         internal override async Task WriteAsync(
             StoredValue content,

@@ -3,6 +3,7 @@ using System.Net;
 using System.Text;
 using System.Text.Json;
 using Microsoft.AspNetCore.Http;
+using PaxosStore.Api.Consul.Model;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Consul.Calls;
@@ -14,9 +15,14 @@ internal partial class ConsulCall
 
     internal void SetHeader(string name, string value) => Http.Response.Headers[name] = value;
 
-    /// <summary>Sends a model. A list is streamed item by item.</summary>
-    internal virtual Task WriteJsonAsync<T>(T value, int status = StatusCodes.Status200OK) =>
-        StreamJsonAsync(reply => reply.WriteAsync(value), values: [], status);
+    /// <summary>Sends a model of any size.</summary>
+    internal virtual async Task WriteJsonAsync<T>(T value, int status = StatusCodes.Status200OK)
+    {
+        using var body = OpenReply("application/json", status);
+        await ConsulJson.WriteAsync(new ReplyPipe(body), value, Has("pretty"), Aborted);
+        ReplyLength = body.Length;
+        await body.CompleteAsync();
+    }
 
     /// <summary>Sends JSON of any size.</summary>
     /// <param name="write">Writes one JSON value.</param>

@@ -1,8 +1,6 @@
 using System.Buffers;
-using System.Collections;
 using System.Text;
 using System.Text.Json;
-using System.Text.Json.Serialization.Metadata;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Kv.Consul;
 
@@ -12,20 +10,6 @@ namespace PaxosStore.Api.Consul.Calls;
 internal sealed class JsonReply(Utf8JsonWriter json, ReplyStream body)
 {
     public Utf8JsonWriter Json => json;
-
-    /// <summary>Writes a model by its contract, and a list item by item.</summary>
-    public ValueTask WriteAsync<T>(T value)
-    {
-        var contract = ConsulJson.Contract<T>();
-        if (contract is { Kind: JsonTypeInfoKind.Enumerable, ElementType: { } type } && value is IEnumerable items)
-        {
-            var itemContract = contract.Options.GetTypeInfo(type);
-            return WriteArrayAsync(items.Cast<object?>(), item => JsonSerializer.Serialize(json, item, itemContract));
-        }
-
-        JsonSerializer.Serialize(json, value, contract);
-        return default;
-    }
 
     public async ValueTask WriteArrayAsync<T>(IEnumerable<T> items, Action<T> write)
     {

@@ -271,6 +271,12 @@ internal sealed class CheckRunner(
         }
 
         var status = new CheckStatusCommand(check.Node, check.Id, result.Status, result.Output, probed.ModRevision);
-        return new ProbeCommand(scheduled.Runner, verdict, status) { Caller = Caller.Member };
+
+        // The origin gives each node a queue of its own, apart from the member's own commands.
+        return new ProbeCommand(scheduled.Runner, verdict, status)
+        {
+            Caller = Caller.Member,
+            Origin = new Author(ChangeSource.Consul, address: check.Node),
+        };
     }
 }

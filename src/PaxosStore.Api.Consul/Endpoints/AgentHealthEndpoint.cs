@@ -27,7 +27,7 @@ internal sealed class AgentHealthEndpoint(IClientNodes nodes) : IConsulEndpoint
         var node = await nodes.ReadAsync(call);
         if (node.FindService(call.Argument) is { } service)
         {
-            var health = Describe(node, service);
+            var health = Describe(node, service, ListChecks(node));
             await WriteAsync(call, health.AggregatedStatus, health);
             return;
         }
@@ -54,27 +54,33 @@ internal sealed class AgentHealthEndpoint(IClientNodes nodes) : IConsulEndpoint
         }
 
         var node = await nodes.ReadAsync(call);
+        var checks = ListChecks(node);
         var instances = node.ServicesWhere(service => service.Name == name)
-            .Select(service => Describe(node, service))
+            .Select(service => Describe(node, service, checks))
             .ToArray();
         await WriteAsync(call, instances.Max(instance => (AggregatedStatus?)instance.AggregatedStatus), instances);
     }
 
-    private static AgentServiceHealth Describe(IClientNode node, CatalogService service)
+    /// <summary>Each instance repeats the checks of the node, so all instances share these objects.</summary>
+    private static List<ShownCheck> ListChecks(IClientNode node) =>
+        [
+            .. node.Checks.Select(check => new ShownCheck(
+                new AgentHealthCheck(check),
+                IsMaintenance: check.Type == EnumNames.Format(CheckKind.Maintenance)
+            )),
+        ];
+
+    private static AgentServiceHealth Describe(IClientNode node, CatalogService service, List<ShownCheck> all)
     {
-        var checks = node
-            .Checks.Where(check => check.ServiceID.Length == 0 || ConsulNames.AreEqual(check.ServiceID, service.Id))
-            .ToArray();
+        var checks = all.FindAll(shown =>
+            shown.Check.ServiceID.Length == 0 || ConsulNames.AreEqual(shown.Check.ServiceID, service.Id)
+        );
 
         // The checks of the node count even if the client may not read them.
-        var status = checks.Any(check => check.Type == EnumNames.Format(CheckKind.Maintenance))
+        var status = checks.Any(shown => shown.IsMaintenance)
             ? AggregatedStatus.Maintenance
             : (AggregatedStatus)node.StatusOf(service);
-        return new AgentServiceHealth(
-            status,
-            new AgentService(service),
-            Array.ConvertAll(checks, check => new AgentHealthCheck(check))
-        );
+        return new AgentServiceHealth(status, new AgentService(service), [.. checks.Select(shown => shown.Check)]);
     }
 
     private static Task WriteAsync<T>(ConsulCall call, AggregatedStatus? status, T body)
@@ -98,4 +104,6 @@ internal sealed class AgentHealthEndpoint(IClientNodes nodes) : IConsulEndpoint
     private static bool PrefersText(ConsulCall call) =>
         call.Parameter("format") == "text"
         || call.Headers.Accept.ToString().StartsWith("text/plain", StringComparison.Ordinal);
+
+    private sealed record ShownCheck(AgentHealthCheck Check, bool IsMaintenance);
 }

@@ -48,7 +48,7 @@ internal sealed class AgentSyncEndpoint(
 
         await RenewAsync(call, request, catalog.Records);
         var results = request.Results.DistinctBy(result => result.Id, StringComparer.OrdinalIgnoreCase);
-        await Task.WhenAll(results.Select(result => WriteResultAsync(agent, catalog.Records, result, call.Aborted)));
+        await Task.WhenAll(results.Select(result => WriteResultAsync(call, catalog.Records, result)));
 
         var view = call.Account.Meter(store.View);
         var isOpen = view.Auth.IsOpen(ClientApi.Consul);
@@ -152,13 +152,9 @@ internal sealed class AgentSyncEndpoint(
         return node.ToRecord() with { Locality = stored?.Locality ?? StringMaps.Empty };
     }
 
-    private async Task WriteResultAsync(
-        AgentIdentity agent,
-        CatalogView catalog,
-        CheckState result,
-        CancellationToken cancellation
-    )
+    private async Task WriteResultAsync(ConsulCall call, CatalogView catalog, CheckState result)
     {
+        var agent = RequireAgent(call);
         var check = catalog.Check(agent.Node, result.Id);
         if (check is null || check.ModRevision != result.Revision || !AgentLease.IsRunByAgent(catalog, check.Record))
         {
@@ -169,8 +165,13 @@ internal sealed class AgentSyncEndpoint(
         {
             // Write as the member. The agent reports for every service on its node, also after the token that
             // registered the service has expired. A failed service would otherwise stay healthy in the catalog.
-            var command = new CheckStatusCommand(agent.Node, result.Id, result.Status, result.Output, result.Revision);
-            await unguarded.ExecuteAsync(command with { Caller = Caller.Member }, cancellation);
+            // The origin gives each host a queue of its own, so that one host can't hold up the results of all others.
+            var command = new CheckStatusCommand(agent.Node, result.Id, result.Status, result.Output, result.Revision)
+            {
+                Caller = Caller.Member,
+                Origin = store.ForCaller(call).Client,
+            };
+            await unguarded.ExecuteAsync(command, call.Aborted);
         }
         catch (KvException e) when (e.Code == KvErrorCode.CheckNotFound || IsFull(e))
         {

@@ -62,7 +62,7 @@ internal sealed class TxnEndpoint(ConsulStore store, ConsulOptions options) : IC
         }
 
         json.WritePropertyName("Errors");
-        await reply.WriteAsync(outcome.Errors);
+        JsonSerializer.Serialize(json, outcome.Errors, ConsulJson.Contract<TxnError[]?>());
         if (consistency is { } read)
         {
             var status = store.Status;

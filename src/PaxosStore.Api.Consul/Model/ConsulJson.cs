@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Collections;
+using System.IO.Pipelines;
 using System.Reflection;
 using System.Text.Json;
 using System.Text.Json.Serialization;
@@ -63,30 +64,31 @@ internal sealed partial class ConsulJsonContext : JsonSerializerContext;
 /// <summary>Provides the contracts that replies, requests and filters share.</summary>
 internal static class ConsulJson
 {
-    private static readonly JsonSerializerOptions Options = CreateOptions();
+    private static readonly JsonSerializerOptions Options = CreateOptions(isPretty: false);
+    private static readonly JsonSerializerOptions PrettyOptions = CreateOptions(isPretty: true);
 
     internal static JsonTypeInfo<T> Contract<T>() => (JsonTypeInfo<T>)Options.GetTypeInfo(typeof(T));
 
     internal static byte[] Serialize<T>(T value) => JsonSerializer.SerializeToUtf8Bytes(value, Contract<T>());
 
-    /// <summary>Serializes a reply, with the indentation of <c>?pretty</c> on request.</summary>
-    internal static byte[] Serialize<T>(T value, bool isPretty)
+    /// <summary>Streams a reply, with the indentation of <c>?pretty</c> on request.</summary>
+    /// <remarks>
+    /// A reply can be far larger than the state, at any depth: each check of a service repeats the service's tags.
+    /// </remarks>
+    internal static async Task WriteAsync<T>(PipeWriter output, T value, bool isPretty, CancellationToken cancellation)
     {
-        var buffer = new ArrayBufferWriter<byte>();
-        using (var json = new Utf8JsonWriter(buffer, new JsonWriterOptions { Indented = isPretty, IndentSize = 4 }))
-        {
-            JsonSerializer.Serialize(json, value, Contract<T>());
-        }
-
-        buffer.Write(isPretty ? "\n"u8 : []);
-        return buffer.WrittenSpan.ToArray();
+        var contract = (JsonTypeInfo<T>)(isPretty ? PrettyOptions : Options).GetTypeInfo(typeof(T));
+        await JsonSerializer.SerializeAsync(output, value, contract, cancellation);
+        output.Write(isPretty ? "\n"u8 : []);
     }
 
-    private static JsonSerializerOptions CreateOptions()
+    private static JsonSerializerOptions CreateOptions(bool isPretty)
     {
         var options = new JsonSerializerOptions
         {
             TypeInfoResolver = ConsulJsonContext.Default.WithAddedModifier(ApplyOmitEmpty),
+            WriteIndented = isPretty,
+            IndentSize = 4,
             Converters =
             {
                 new DurationConverter(),

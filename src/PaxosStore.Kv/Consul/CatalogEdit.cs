@@ -578,16 +578,19 @@ internal sealed class CatalogEdit
             var output = State.Quota.AllowsCheckOutput ? CatalogCheck.DescribeExpiry(check.Output) : check.Output;
             Put(check with { Status = CheckStatus.Critical, Output = output });
         }
-        else if (!check.IsAgentLease())
+        else if (Check(check.Node, CatalogCheck.NodeAlive)?.IsAgentLease() != true)
         {
             RemoveService(check.Node, check.ServiceId);
         }
-        else if (State.Quota.AllowsRewrite && State.LogTime - timer.Deadline <= check.Ttl)
+        else if (check.IsAgentLease() && State.Quota.AllowsRewrite && State.LogTime - timer.Deadline <= check.Ttl)
         {
             RemoveNode(check.Node);
         }
         else
         {
+            // As in Consul, only the agent deregisters a service of its node. It may be merely cut off, and may lack
+            // the token to register the service again. The service stays critical, and leaves with the node.
+            //
             // The log's time stops without a quorum, but it runs in two other outages in which the store refuses a
             // returning agent: while it is too full to change a status, and while it is frozen, which makes this expiry
             // late. The agent may be alive, so its time starts again.

@@ -365,6 +365,23 @@ public class CatalogTests
         Assert.Equal(CheckStatus.Critical, Catalog.Check("n1", "service:web")!.Record.Status);
     }
 
+    [Fact]
+    public void A_service_of_an_agent_that_is_cut_off_leaves_only_with_its_node()
+    {
+        var limit = TimeSpan.FromSeconds(10);
+        Register("n1", "web", Check("n1", "web", CheckStatus.Passing) with { Ttl = limit, DeregisterAfter = limit });
+        Register("n1", "web", AgentLease);
+
+        for (var second = 0; second < 100; second++)
+        {
+            _machine.Tick(1);
+        }
+
+        Assert.Equal(CheckStatus.Critical, Catalog.Check("n1", "service:web")?.Record.Status);
+        _machine.Tick(13);
+        Assert.Empty(Catalog.Nodes);
+    }
+
     // Regression tests for bugs that the simulator found.
 
     [Fact]

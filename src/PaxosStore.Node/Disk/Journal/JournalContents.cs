@@ -72,7 +72,7 @@ internal sealed record JournalContents
     /// <summary>Returns the writes in a database, from the newest to the oldest, a few at a time.</summary>
     public static IEnumerable<JournalWrite> ReadBackwards(JournalSource source, long lastWrite)
     {
-        const int PageWrites = 32;
+        const int PageWrites = 8;
         return Enumerable
             .InfiniteSequence(lastWrite, -PageWrites)
             .TakeWhile(last => last > 0)

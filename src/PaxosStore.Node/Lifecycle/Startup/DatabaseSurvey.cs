@@ -1,5 +1,6 @@
 using System.Data.Common;
 using Akka.Actor;
+using Akka.Configuration;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
 using PaxosStore.Node.Disk.Journal;
@@ -40,7 +41,7 @@ internal sealed class DatabaseSurvey(
 
         return database.FindErrorAsync().GetAwaiter().GetResult() is { } error
             ? throw Unusable(error)
-            : AkkaConfig.StartLocal(settings, database);
+            : StartReaderAsync(settings, database).GetAwaiter().GetResult();
     }
 
     /// <summary>Returns the member's journal, and all journals with its address.</summary>
@@ -57,7 +58,7 @@ internal sealed class DatabaseSurvey(
         async Task<(JournalContents, StoredJournal[])> ReadOnceAsync()
         {
             // The member's ActorSystem depends on the startup decision, so read the database with a temporary one.
-            using var system = AkkaConfig.StartLocal(settings, _database);
+            using var system = await StartReaderAsync(settings, _database).ConfigureAwait(false);
             return await ReadAsync(system, owner).ConfigureAwait(false);
         }
     }
@@ -70,6 +71,35 @@ internal sealed class DatabaseSurvey(
             OutlastOutagesAsync(owner, () => Task.Run(() => source(first, last)), cancellation)
                 .GetAwaiter()
                 .GetResult();
+    }
+
+    /// <summary>Starts an ActorSystem that reads the journals, and creates their table only if it is missing.</summary>
+    /// <remarks>
+    /// By default the plug-in runs <c>ALTER TABLE</c> at each start:
+    /// <list type="number">
+    /// <item>A backup of the database reads the table for an hour. A member restarts.</item>
+    /// <item>Its statement needs the table for itself, and waits for the backup.</item>
+    /// <item>PostgreSQL queues the writes of all other members behind that statement.</item>
+    /// </list>
+    /// </remarks>
+    private static async Task<ActorSystem> StartReaderAsync(MemberSettings settings, IJournalDatabase database)
+    {
+        var overrides = settings.AkkaOverrides;
+        try
+        {
+            if (await database.OpenTable(overrides).ExistsAsync().ConfigureAwait(false))
+            {
+                overrides = ConfigurationFactory
+                    .ParseString("akka.persistence.journal.sql.auto-initialize = off")
+                    .WithFallback(overrides);
+            }
+        }
+        catch (DbException e)
+        {
+            throw JournalReader.Unreadable(e.Message);
+        }
+
+        return AkkaConfig.StartLocal(settings with { AkkaOverrides = overrides }, database);
     }
 
     private static MemberStartupException Unusable(DatabaseError error) =>

@@ -46,6 +46,56 @@ public sealed class AgentHostTests : AgentTestBase
     }
 
     [Fact]
+    public async Task The_agent_pays_for_the_objects_of_a_body_before_it_decodes_them()
+    {
+        var agent = await StartAgentAsync();
+        var checks = string.Join(',', Enumerable.Repeat("{}", 150_000));
+
+        await agent.FailsAsync(Register + $$"""{"Name":"web","Checks":[{{checks}}]}""", 413, "too many fields");
+
+        await agent.OkAsync(Register + Web);
+    }
+
+    [Fact]
+    public async Task The_result_of_a_check_waits_in_the_queue_of_its_host()
+    {
+        var agent = await StartAgentAsync();
+        await agent.OkAsync(Register + Web);
+        var result = new TaskCompletionSource<KvCommand>(TaskCreationOptions.RunContinuationsAsynchronously);
+        Host.Store.BeforeCommand = command =>
+        {
+            if (command is CheckStatusCommand { Status: CheckStatus.Warning })
+            {
+                result.TrySetResult(command);
+            }
+        };
+
+        await agent.OkAsync("PUT agent/check/warn/service:web");
+
+        Assert.Equal("127.0.0.1", (await result.Task.WaitAsync(TimeSpan.FromSeconds(30))).GetCallerName());
+    }
+
+    [Theory]
+    [InlineData(true, "agent/checks")]
+    [InlineData(true, "agent/health/service/name/web")]
+    [InlineData(false, "health/service/web")]
+    public async Task A_reply_that_repeats_the_tags_for_each_check_is_streamed(bool asksAgent, string path)
+    {
+        var agent = await StartAgentAsync();
+        var checks = string.Join(',', Enumerable.Repeat("""{"TTL":"1h","Status":"passing"}""", 20));
+        await agent.OkAsync(
+            Register + $$"""{"Name":"web","Tags":["{{new string('t', 100_000)}}"],"Checks":[{{checks}}]}"""
+        );
+        using var http = new HttpClient();
+        var address = asksAgent ? new Uri($"http://{Options.HttpEndPoint}") : Host.Address;
+
+        using var reply = await http.GetAsync(new Uri(address, $"/v1/{path}"));
+
+        Assert.True(reply.Headers.TransferEncodingChunked);
+        Assert.InRange((await reply.Content.ReadAsStringAsync()).Length, 2_000_000, 2_200_000);
+    }
+
+    [Fact]
     public async Task The_agent_undoes_other_changes_of_its_node_except_for_overridden_tags()
     {
         var agent = await StartAgentAsync();

@@ -1,10 +1,12 @@
+using System.Net;
+using System.Net.Sockets;
 using System.Runtime.Versioning;
 using System.Text;
-using Akka.Actor.Setup;
 using Akka.Configuration;
 using Microsoft.Data.Sqlite;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Logging.Testing;
+using Npgsql;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Hosting;
@@ -184,6 +186,42 @@ public sealed partial class SqlStorageTests
         Assert.Equal("value", await cluster.GetAsync("a", "key"));
     }
 
+    /// <summary><c>pg_dump</c> holds this lock until it ends.</summary>
+    [SkippableFact]
+    [Trait("Suite", "Long")]
+    public async Task A_member_restarts_during_a_backup_of_its_database()
+    {
+        await using var site = new Site(await DatabaseAsync(Postgres));
+        await site.FormAsync("a");
+
+        await using (await site.ConfigureAsync("BEGIN; LOCK TABLE journal IN ACCESS SHARE MODE", "ROLLBACK"))
+        {
+            await site.RestartAsync("a").WaitAsync(MaxWait);
+            await site.Cluster.PutAsync("a", "key", "value");
+        }
+    }
+
+    [SkippableTheory]
+    [Trait("Suite", "Long")]
+    [InlineData(Sqlite)]
+    [InlineData(Postgres)]
+    public async Task A_replay_reads_large_rows_one_by_one(string provider)
+    {
+        await using var site = new Site(await DatabaseAsync(provider));
+        await site.FormAsync("a");
+        var value = new string('v', 1_200_000);
+        await site.Cluster.PutAsync("a", "first", value);
+        await site.Cluster.PutAsync("a", "second", value);
+        var rows = await site.ReadRowsAsync();
+        var large = rows.Where(row => row.Message.Length > value.Length).Select(row => row.Number).ToList();
+        var table = (JournalTable)site.Sql.OpenTable(Config.Empty);
+
+        Assert.Equal(large[0], await table.FindPageEndAsync(site.JournalOf("a"), 1, long.MaxValue));
+        Assert.Equal(large[1], await table.FindPageEndAsync(site.JournalOf("a"), large[0] + 1, long.MaxValue));
+        await site.RestartAsync("a");
+        Assert.Equal(value, await site.Cluster.GetAsync("a", "second"));
+    }
+
     [SkippableFact]
     [Trait("Suite", "Long")]
     public async Task A_member_that_stops_during_a_write_releases_its_journal()
@@ -300,18 +338,22 @@ public sealed partial class SqlStorageTests
         await site.AssertFilledAsync("key/", 20);
     }
 
-    /// <summary>An operator restores a backup of the table, which ends no session.</summary>
+    /// <summary>A restored backup of the table ends no session, and nor does a job that deletes rows.</summary>
     [SkippableTheory]
     [Trait("Suite", "Long")]
-    [InlineData(Sqlite)]
-    [InlineData(Postgres)]
-    public async Task Commits_lost_during_a_session_are_noticed_before_the_next_write_is_acknowledged(string provider)
+    [InlineData(Sqlite, "> 3")]
+    [InlineData(Postgres, "> 3")]
+    [InlineData(Postgres, "< 9")]
+    public async Task Commits_lost_during_a_session_are_noticed_before_the_next_write_is_acknowledged(
+        string provider,
+        string lost
+    )
     {
         await using var site = new Site(await DatabaseAsync(provider));
         await site.FormAsync("a");
         await site.Cluster.FillAsync("a", "key/", 20);
 
-        await site.ExecuteAsync("DELETE FROM journal WHERE sequence_number > 3");
+        await site.ExecuteAsync($"DELETE FROM journal WHERE sequence_number {lost}");
         await site.Cluster.PutAsync("a", "after", "loss");
 
         Assert.Contains(WentBack, site.Cluster.CollectLogs(), StringComparison.Ordinal);
@@ -354,6 +396,36 @@ public sealed partial class SqlStorageTests
         await site.Cluster.LogsAsync("a", "the journal is complete again");
         await site.RestartAsync("a");
         await site.AssertFilledAsync("key/", 20);
+    }
+
+    [SkippableFact]
+    [Trait("Suite", "Long")]
+    public async Task A_member_writes_its_data_again_if_a_backup_replaces_its_SQLite_file()
+    {
+        Skip.If(OperatingSystem.IsWindows(), "Windows replaces no open file");
+        await using var site = new Site(await DatabaseAsync(Sqlite));
+        await site.FormAsync("a");
+        var backup = Path.Combine(_path, "backup.db");
+        await site.ExecuteAsync($"VACUUM INTO '{backup}'");
+        await site.Cluster.FillAsync("a", "key/", 20);
+
+        File.Move(backup, Path.Combine(_path, "any.db"), overwrite: true);
+
+        await site.Cluster.LogsAsync("a", "the journal is complete again");
+        await site.RestartAsync("a");
+        await site.AssertFilledAsync("key/", 20);
+    }
+
+    [SkippableFact]
+    [Trait("Suite", "Long")]
+    public async Task A_start_reaches_the_second_host_of_its_database_if_the_first_is_silent()
+    {
+        var connection = new NpgsqlConnectionStringBuilder((await DatabaseAsync(Postgres)).Connection);
+        using var silent = new TcpListener(IPAddress.Loopback, port: 0);
+        silent.Start();
+        connection.Host = $"{silent.LocalEndpoint},{connection.Host}";
+
+        Assert.Null(await PostgresProbe.FindErrorAsync(connection.ConnectionString));
     }
 
     /// <summary>SQLite drops all commits behind a damaged frame of its log, and reports nothing.</summary>
@@ -410,7 +482,7 @@ public sealed partial class SqlStorageTests
         );
         await connection.OpenAsync();
         await connection.ExecuteAsync($"{SqliteFile.Settings}; {Fill}");
-        var table = new JournalTable(site.Sql, site.Sql.AddPlugin(Config.Empty, ActorSystemSetup.Empty).Config);
+        var table = (JournalTable)site.Sql.OpenTable(Config.Empty);
 
         await table.TruncateAsync(connection, "long", through: 60);
 
