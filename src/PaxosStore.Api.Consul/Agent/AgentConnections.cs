@@ -5,7 +5,7 @@ using PaxosStore.Kv.Memory;
 namespace PaxosStore.Api.Consul.Agent;
 
 /// <summary>
-/// Bounds the memory of the agent's HTTP connections and their headers to half of its heap. When that is used up, the
+/// Bounds the agent's HTTP connections and their headers by half of its heap, and by its open files. At that bound, the
 /// largest connections are closed, and then the oldest. <see cref="BodyBudget"/> bounds the bodies.
 /// </summary>
 internal sealed class AgentConnections(TimeProvider time, RefusalLog log)
@@ -13,17 +13,24 @@ internal sealed class AgentConnections(TimeProvider time, RefusalLog log)
     /// <summary>The bytes that the transport may receive before anybody reads them.</summary>
     public const int ReadAheadBytes = 8 << 10;
 
+    // A forwarded request takes a second file. Without a free file, the agent could neither probe nor take a heartbeat.
+    private static readonly long MaxConnections = ConnectionLimit.MaxConnections / 2;
+
     private readonly MemoryAccount _memory = MemoryAccount.WithCapacity(
-        GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 2
+        Math.Min(
+            GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 2,
+            MaxConnections * MemoryFactors.AgentConnectionBytes
+        )
     );
 
-    /// <summary>Serves a connection with an <see cref="IConnectionMemory"/> among its features.</summary>
+    /// <summary>Serves a connection whose features include its <see cref="MemoryHolder"/>.</summary>
     public async Task ServeAsync(ConnectionContext connection, ConnectionDelegate next)
     {
         using var holder = new Holder(_memory, connection, time, log);
         if (holder.TryOpen())
         {
             connection.Features.Set<IConnectionMemory>(holder);
+            connection.Features.Set<MemoryHolder>(holder);
             await next(connection);
         }
     }

@@ -151,12 +151,13 @@ internal sealed class HostStore : BackgroundService
     }
 
     /// <inheritdoc cref="HostState.Adopt"/>
-    internal void Adopt(NodeEntries entries)
+    internal HostState Adopt(NodeEntries entries)
     {
         lock (_stateGate)
         {
             Update(_ => HostState.Adopt(entries, Now).WithFiles(_files, Now));
             _isKnown = true;
+            return Current;
         }
     }
 

@@ -101,12 +101,7 @@ internal sealed class LocalChecks(
             var script = definition.LocalScript && isFromFile ? host.Files.Scripts.GetValueOrDefault(check.Id) : null;
             try
             {
-                var observed = definition.Kind switch
-                {
-                    CheckKind.Script => script is null ? ScriptCheck.Undefined : await script.RunAsync(time, stopping),
-                    CheckKind.Alias => host.Current.RunAlias(check.Id, definition, options.NodeName),
-                    _ => await probe.RunAsync(definition, options.Address.ToString(), stopping),
-                };
+                var observed = await ObserveAsync(check.Id, definition, script, stopping);
                 Update(state =>
                     state.FindCheck(check.Id)?.Record is { } current
                     && current.Definition == check.Definition
@@ -128,6 +123,30 @@ internal sealed class LocalChecks(
                 time,
                 stopping
             );
+        }
+    }
+
+    private async Task<ProbeResult> ObserveAsync(
+        string id,
+        CheckDefinition definition,
+        ScriptCheck? script,
+        CancellationToken stopping
+    )
+    {
+        try
+        {
+            return definition.Kind switch
+            {
+                CheckKind.Script => script is null ? ScriptCheck.Undefined : await script.RunAsync(time, stopping),
+                CheckKind.Alias => host.Current.RunAlias(id, definition, options.NodeName),
+                _ => await probe.RunAsync(definition, options.Address.ToString(), stopping),
+            };
+        }
+        catch (Exception e) when (!stopping.IsCancellationRequested)
+        {
+            // Nobody else runs this check. If it kept its status, a dead service could pass for ever.
+            logger.CheckFailed(e, id, options.NodeName);
+            return new ProbeResult(CheckStatus.Critical, $"The agent could not run the check: {e.Message}");
         }
     }
 

@@ -1,8 +1,10 @@
 using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
 using PaxosStore.Api.Consul.Calls;
 using PaxosStore.Api.Consul.Endpoints;
 using PaxosStore.Api.Consul.Filtering;
 using PaxosStore.Api.Consul.Model;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Consul.Agent;
@@ -11,8 +13,13 @@ namespace PaxosStore.Api.Consul.Agent;
 /// Serves the requests about this host with the endpoints that the servers use for a client without an agent. It leaves
 /// all other requests to the proxy, also those with a wrong method or an unclean path, which a server rejects.
 /// </summary>
-internal sealed class LocalRouter(HostEndpoint host, AgentProxy proxy, BodyBudget bodies, ConsulOptions options)
-    : IDisposable
+internal sealed class LocalRouter(
+    HostEndpoint host,
+    HostStore store,
+    AgentProxy proxy,
+    BodyBudget bodies,
+    ConsulOptions options
+) : IDisposable
 {
     private readonly RouteTable _routes = new([
         host,
@@ -32,7 +39,7 @@ internal sealed class LocalRouter(HostEndpoint host, AgentProxy proxy, BodyBudge
         try
         {
             await using var body = bodies.CreateBuffer();
-            var call = new LocalCall(http, options, body);
+            var call = new LocalCall(http, options, body, store);
             var isClean = RequestTarget.IsPrintable(call.Path) && RequestTarget.CleanPath(call.Path) == call.Path;
             call.Route = isClean ? _routes.Find(call.Path)?.FirstOrDefault(route => route.Accepts(call)) : null;
             await (call.Route is null ? proxy.ServeAsync(http) : RunAsync(call, call.Route));
@@ -78,7 +85,7 @@ internal sealed class LocalRouter(HostEndpoint host, AgentProxy proxy, BodyBudge
     }
 
     /// <summary>A request without an account. The agent's budget for bodies pays for its input.</summary>
-    private sealed class LocalCall(HttpContext http, ConsulOptions options, BodyBudget.Buffer body)
+    private sealed class LocalCall(HttpContext http, ConsulOptions options, BodyBudget.Buffer body, HostStore store)
         : ConsulCall(http, options)
     {
         internal override Func<T, bool> Filter<T>() =>
@@ -90,11 +97,27 @@ internal sealed class LocalRouter(HostEndpoint host, AgentProxy proxy, BodyBudge
             return body.BeginDecoding();
         }
 
-        internal override Task WriteJsonAsync<T>(T value, int status = StatusCodes.Status200OK)
+        /// <summary>A reply may keep an object for each entry of the host until its client has read it.</summary>
+        internal override async Task WriteJsonAsync<T>(T value, int status = StatusCodes.Status200OK)
         {
-            Http.Response.StatusCode = status;
-            Http.Response.ContentType = "application/json";
-            return ConsulJson.WriteAsync(Http.Response.BodyWriter, value, Has("pretty"), Aborted);
+            var memory = Http.Features.GetRequiredFeature<MemoryHolder>();
+            var host = store.Current;
+            var bytes = (host.Services.Count + host.Checks.Count) * MemoryFactors.AgentListEntryBytes;
+            if (!memory.ChargeOrClose(bytes))
+            {
+                throw new OperationCanceledException();
+            }
+
+            try
+            {
+                Http.Response.StatusCode = status;
+                Http.Response.ContentType = "application/json";
+                await ConsulJson.WriteAsync(Http.Response.BodyWriter, value, Has("pretty"), Aborted);
+            }
+            finally
+            {
+                memory.Release(bytes);
+            }
         }
 
         internal override async Task WriteAsync(

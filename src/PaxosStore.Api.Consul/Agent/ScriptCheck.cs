@@ -89,9 +89,9 @@ internal sealed partial class ScriptCheck(string[] arguments, CheckDefinition de
         }
         catch (OperationCanceledException)
         {
-            Kill(process);
+            var survivors = TryKill(process) ? "" : ", and the agent may not kill all of its processes";
             stopping.ThrowIfCancellationRequested();
-            var text = $"Timed out ({GoSyntax.FormatDuration(limit)}) running check\n\n{output}";
+            var text = $"Timed out ({GoSyntax.FormatDuration(limit)}) running check{survivors}\n\n{output}";
             return new ProbeResult(CheckStatus.Critical, text.TrimEnd());
         }
 
@@ -106,11 +106,17 @@ internal sealed partial class ScriptCheck(string[] arguments, CheckDefinition de
         return new ProbeResult(status, output.ToString().IfEmpty($"exit status {process.ExitCode}"));
     }
 
-    private static void Kill(Process process)
+    /// <summary>Returns false if a process belongs to another user, as after <c>sudo</c>.</summary>
+    private static bool TryKill(Process process)
     {
         try
         {
             process.Kill(entireProcessTree: true);
+            return true;
+        }
+        catch (Exception e) when (e is AggregateException or Win32Exception)
+        {
+            return false;
         }
         finally
         {

@@ -43,15 +43,19 @@ internal sealed class ServerClient(AgentOptions options, ServerSelector servers,
     /// </summary>
     internal TimeSpan Shorten(TimeSpan patience) => _isSilent ? ShortPatience : patience;
 
-    /// <summary>Sends one of the agent's own requests and returns the response body.</summary>
+    /// <summary>Sends one of the agent's own requests. The caller reads and disposes the response.</summary>
     /// <param name="path">The route.</param>
     /// <param name="body">The body.</param>
     /// <param name="by">Whose credentials the request has, or null for the agent's own.</param>
     /// <param name="cancellation">Ends the attempts.</param>
     /// <exception cref="ConsulException">A server has refused the request.</exception>
     /// <exception cref="HttpRequestException">No server has answered.</exception>
-    internal Task<string> PutAsync(string path, byte[] body, Registrant? by, CancellationToken cancellation) =>
-        PutAsync(path, body, by, retries: true, cancellation);
+    internal Task<HttpResponseMessage> PutAsync(
+        string path,
+        byte[] body,
+        Registrant? by,
+        CancellationToken cancellation
+    ) => PutAsync(path, body, by, retries: true, cancellation);
 
     /// <summary>Sends one of the agent's own requests. Returns null if no server answers in time.</summary>
     /// <exception cref="ConsulException">A server has refused the request.</exception>
@@ -67,7 +71,8 @@ internal sealed class ServerClient(AgentOptions options, ServerSelector servers,
         timeout.CancelAfter(patience);
         try
         {
-            return await PutAsync(path, body, by, retries: patience > ShortPatience, timeout.Token);
+            using var response = await PutAsync(path, body, by, retries: patience > ShortPatience, timeout.Token);
+            return await response.Content.ReadAsStringAsync(timeout.Token);
         }
         catch (Exception e) when (IsFailure(e) && !aborted.IsCancellationRequested)
         {
@@ -94,7 +99,7 @@ internal sealed class ServerClient(AgentOptions options, ServerSelector servers,
         base.Dispose(disposing);
     }
 
-    private async Task<string> PutAsync(
+    private async Task<HttpResponseMessage> PutAsync(
         string path,
         byte[] body,
         Registrant? by,
@@ -111,14 +116,19 @@ internal sealed class ServerClient(AgentOptions options, ServerSelector servers,
         }
 
         var request = new BufferedRequest(HttpMethod.Put, path, headers, body);
-        using var response = await SendOwnAsync(request, retries, cancellation);
-        var text = await response.Content.ReadAsStringAsync(cancellation);
+        var response = await SendOwnAsync(request, retries, cancellation);
         _isSilent = false;
+        if (response.IsSuccessStatusCode)
+        {
+            return response;
+        }
+
+        using var refusal = response;
 
         // Retry with the default token. Consul uses that one for a definition without a token, so in a setup that comes
         // from Consul, the agent's own token may lack the permission.
         if (
-            response.StatusCode == HttpStatusCode.Forbidden
+            refusal.StatusCode == HttpStatusCode.Forbidden
             && isAgents
             && options is { Token.Length: > 0, DefaultToken.Length: > 0 }
         )
@@ -126,7 +136,7 @@ internal sealed class ServerClient(AgentOptions options, ServerSelector servers,
             return await PutAsync(path, body, Registrant.Anybody, retries, cancellation);
         }
 
-        return response.IsSuccessStatusCode ? text : throw new ConsulException((int)response.StatusCode, text);
+        throw new ConsulException((int)refusal.StatusCode, await refusal.Content.ReadAsStringAsync(cancellation));
     }
 
     /// <summary>

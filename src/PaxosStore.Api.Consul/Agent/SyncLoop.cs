@@ -168,15 +168,13 @@ internal sealed class SyncLoop(
     private async Task<bool> SyncAsync(CancellationToken cancellation)
     {
         var before = host.Current;
-        var body = JsonSerializer.SerializeToUtf8Bytes(CreateRequest(before), AgentJson.Default.SyncRequest);
-        var json = await client.PutAsync(AgentProtocol.SyncPath, body, by: null, cancellation);
-        var reply = JsonSerializer.Deserialize(json, AgentJson.Default.SyncReply)!;
+        var reply = await ExchangeAsync(CreateRequest(before), cancellation);
         var entries = _entries = reply.Entries ?? _entries!;
         rights.Apply(reply);
         var adopts = !host.IsKnown;
         if (adopts)
         {
-            host.Adopt(entries);
+            before = host.Adopt(entries);
         }
 
         host.Update(state => state.Learn(entries, before, host.Now));
@@ -188,6 +186,18 @@ internal sealed class SyncLoop(
 
         var hasRepaired = await RepairAsync(entries, cancellation);
         return adopts || hasRepaired || (reply.Entries is not null && FindResults(host.Current).Length > 0);
+    }
+
+    /// <summary>
+    /// Decodes the reply as it arrives. Any service token can fill the node, and as escaped text those entries would
+    /// take so much memory that a small agent died at every start.
+    /// </summary>
+    private async Task<SyncReply> ExchangeAsync(SyncRequest request, CancellationToken cancellation)
+    {
+        var body = JsonSerializer.SerializeToUtf8Bytes(request, AgentJson.Default.SyncRequest);
+        using var response = await client.PutAsync(AgentProtocol.SyncPath, body, by: null, cancellation);
+        await using var json = await response.Content.ReadAsStreamAsync(cancellation);
+        return (await JsonSerializer.DeserializeAsync(json, AgentJson.Default.SyncReply, cancellation))!;
     }
 
     private SyncRequest CreateRequest(HostState state)
@@ -277,7 +287,7 @@ internal sealed class SyncLoop(
     {
         try
         {
-            await client.PutAsync(write.Path, write.Body, write.By, cancellation);
+            using var response = await client.PutAsync(write.Path, write.Body, write.By, cancellation);
             logger.Repaired(write.Subject);
             return null;
         }

@@ -109,11 +109,14 @@ internal sealed class SessionEndpoint(ConsulStore store, ClientNodes nodes, Cons
     /// Finds the check that prevented the session's creation: one with the given status, or a missing one if the status
     /// is null.
     /// </summary>
-    private string? FindCheck(CatalogSession session, CheckStatus? status)
+    private string FindCheck(CatalogSession session, CheckStatus? status)
     {
         var records = new CatalogView(store.View);
         var checks = session.DistinctChecks().Where(id => id != CatalogCheck.NodeAlive);
-        return checks.FirstOrDefault(id => records.Check(session.Node, id)?.Record.Status == status);
+        return checks.FirstOrDefault(
+            id => records.Check(session.Node, id)?.Record.Status == status,
+            CatalogCheck.NodeAlive
+        );
     }
 
     private static Recorded<CatalogSession>[] Find(CatalogView records, long id) =>

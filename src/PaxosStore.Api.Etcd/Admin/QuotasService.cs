@@ -26,9 +26,7 @@ internal sealed class QuotasService(IKvStore store) : Quotas.QuotasBase
         }
         catch (KvException e) when (e.Code == KvErrorCode.QuotaDoesNotFit)
         {
-            throw new RpcException(
-                new Status(StatusCode.FailedPrecondition, ExplainMisfit(limit, store.View.Division))
-            );
+            throw new RpcException(new Status(StatusCode.FailedPrecondition, ExplainMisfit(limit, store.View)));
         }
     }
 
@@ -36,13 +34,19 @@ internal sealed class QuotasService(IKvStore store) : Quotas.QuotasBase
     public override Task<QuotaList> Remove(QuotaRemoveRequest request, ServerCallContext context) =>
         RunAsync(new QuotaRemoveCommand(EntryWire.SpaceOf(request.Znodes), request.Prefix), context);
 
-    private static string ExplainMisfit(Footprint limit, StoreDivision division) =>
-        $"a quota of {Show(limit)} does not fit: the store holds {Show(division.Limit)}, the present quotas reserve "
-        + $"{Show(division.Reserved)}, and the data without a quota keeps "
-        + $"{Show(Footprint.Max(division.RestUsed, division.MinRest))}. So the quotas can grow by "
-        + $"{Show(Footprint.Max(division.Unreserved, default))}, less {Units.Size(StoreDivision.LeaseSpaceBytes)} for "
-        + "the leases of a new one. Choose a smaller size or --memory, lower another quota, or raise "
-        + "--quota-backend-bytes and the memory limit on every member";
+    private static string ExplainMisfit(Footprint limit, KvView view)
+    {
+        var (division, shares) = (view.Division, view.RestForShares);
+        var data = Footprint.Max(division.RestUsed, division.MinRest);
+        var kept = Footprint.Max(data, shares);
+        var reason = kept == data ? "" : ", so that the catalog, the leases and the sessions stay within their shares";
+        var free = Footprint.Max(division.Limit - division.Reserved - kept, default);
+        return $"a quota of {Show(limit)} does not fit: the store holds {Show(division.Limit)}, the present quotas "
+            + $"reserve {Show(division.Reserved)}, and the data without a quota keeps {Show(kept)}{reason}. So the "
+            + $"quotas can grow by {Show(free)}, less {Units.Size(StoreDivision.LeaseSpaceBytes)} for the leases of a "
+            + "new one. Choose a smaller size or --memory, lower another quota, or raise --quota-backend-bytes and the "
+            + "memory limit on every member";
+    }
 
     private static string Show(Footprint size) =>
         $"{Units.Size(size.Bytes)} ({Units.Size(size.MemoryBytes)} in memory)";

@@ -90,6 +90,15 @@ public sealed record CatalogRegisterCommand(
         writer.List(Checks, static (w, check) => check.Write(w)).Flag(KeepsStatus).Flag(ReplacesChecks);
     }
 
+    /// <summary>
+    /// An agent that returns with another address replaces only an index key. Without the reserve, it would never renew
+    /// its lease in a full catalog, and no program of its host would get a session.
+    /// </summary>
+    internal override bool IsShortLived(KvState state) =>
+        Service is null && Checks is [var check] && check.IsAgentLease()
+            ? state.Store.FindCreated().All(key => key.Key[1] is not (CatalogKeys.Nodes or CatalogKeys.Checks))
+            : base.IsShortLived(state);
+
     internal override bool IsAllowed(CatalogRights rights)
     {
         // In a request to the agent API, the server chooses the node and creates it with its first service or check.

@@ -578,7 +578,7 @@ internal sealed class CatalogEdit
             var output = State.Quota.AllowsCheckOutput ? CatalogCheck.DescribeExpiry(check.Output) : check.Output;
             Put(check with { Status = CheckStatus.Critical, Output = output });
         }
-        else if (Check(check.Node, CatalogCheck.NodeAlive)?.IsAgentLease() != true)
+        else if (Check(check.Node, CatalogCheck.NodeAlive) is not { } lease || !lease.IsAgentLease())
         {
             RemoveService(check.Node, check.ServiceId);
         }
@@ -594,7 +594,7 @@ internal sealed class CatalogEdit
             // The log's time stops without a quorum, but it runs in two other outages in which the store refuses a
             // returning agent: while it is too full to change a status, and while it is frozen, which makes this expiry
             // late. The agent may be alive, so its time starts again.
-            _leases[timer.Id] = DeadlineAfter(check.DeregisterAfter);
+            _leases[timer.Id] = DeadlineAfter(check.DeregisterAfter > lease.Ttl ? check.DeregisterAfter : lease.Ttl);
         }
     }
 

@@ -1,6 +1,7 @@
 using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Kv.Machine;
 
@@ -188,8 +189,27 @@ internal readonly struct Quota(KvState state)
     {
         var (present, after) = (state.Store.Prefixes, StoreDivision.Of(Limit, Live, next));
         var heldFree = next.Quotas.Sum - next.Covered - (present.Quotas.Sum - present.Covered);
+        var shares = GetRestForShares(state.Store.CatalogBytes, state.Store.Leases.ClientLeases, state.Store.Reader);
         return (after.Reserved - Division.Reserved).Fits(Limit - after.Reserved - after.MinRest)
-            && heldFree.Fits(Limit - after.Reserved - after.RestUsed);
+            && heldFree.Fits(Limit - after.Reserved - Footprint.Max(after.RestUsed, shares));
+    }
+
+    /// <summary>Returns the smallest rest whose shares hold the catalog, the leases and ZooKeeper's sessions.</summary>
+    /// <remarks>
+    /// The shares shrink with the rest. A new quota could otherwise put the catalog beyond its share, and no program
+    /// would get a session for its next election. One caller may hold only half of the leases or the sessions.
+    /// </remarks>
+    public static Footprint GetRestForShares(long catalogBytes, long clientLeases, MvccReader keys)
+    {
+        var leases = 2 * clientLeases * Costs.LeaseBytes;
+        var sessions = 2 * ZnodeConnectCommand.MeasureSessions(keys);
+        long[] rests =
+        [
+            catalogBytes > Costs.MinCatalogBytes ? catalogBytes * Costs.CatalogShareDivisor : 0,
+            leases > Costs.MinClientLeases * Costs.LeaseBytes ? leases * Costs.LeaseShareDivisor : 0,
+            sessions > Costs.MinCacheBytes ? sessions * Costs.PartDivisor : 0,
+        ];
+        return Footprint.InMemory(rests.Max());
     }
 
     /// <summary>Returns the reason to roll back a command that has just run, if there is one.</summary>

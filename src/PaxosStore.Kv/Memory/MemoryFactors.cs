@@ -189,6 +189,9 @@ public static class MemoryFactors
     /// <summary>Each byte of a header in the agent. The web server, the proxy and its client keep copies.</summary>
     public const int PerAgentHeaderByte = 16;
 
+    /// <summary>The object of one service or check in a list that the agent sends. Its texts are shared.</summary>
+    public const int AgentListEntryBytes = 512;
+
     // The dashboard.
 
     /// <summary>An open page: its circuit and its components, without their models.</summary>

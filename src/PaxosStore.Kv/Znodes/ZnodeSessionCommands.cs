@@ -45,7 +45,7 @@ public sealed record ZnodeConnectCommand(long Id, ReadOnlyMemory<byte> Secret, i
 
     /// <summary>A client needs a session even to read or to delete, so any store takes some sessions.</summary>
     internal override bool PassesFullReserve(KvState state) =>
-        Resumes || CountSessions(state) * SessionBytes <= state.Quota.Reserve.MemoryBytes / 4;
+        Resumes || MeasureSessions(state.Store.Reader) <= state.Quota.Reserve.MemoryBytes / 4;
 
     internal override bool UsesLeaseSpace(KvState state) =>
         state.Store.Quotas.HasApplication(Owner)
@@ -84,8 +84,9 @@ public sealed record ZnodeConnectCommand(long Id, ReadOnlyMemory<byte> Secret, i
         return new ZnodeConnectResult(new ZnodeSession(id, store.Revision));
     }
 
-    private static long CountSessions(KvState state) =>
-        state.Store.Reader.CountUnder(ZnodeKeys.Of(ZnodeKeys.Sessions, ""));
+    /// <summary>Returns the bytes that all sessions take of their share.</summary>
+    internal static long MeasureSessions(MvccReader keys) =>
+        keys.CountUnder(ZnodeKeys.Of(ZnodeKeys.Sessions, "")) * SessionBytes;
 
     /// <summary>
     /// Returns whether the owner may open another session. Evicting a session would release its locks early, so the
@@ -93,7 +94,7 @@ public sealed record ZnodeConnectCommand(long Id, ReadOnlyMemory<byte> Secret, i
     /// </summary>
     private bool HasCapacityForSession(KvState state)
     {
-        var free = (state.Quota.MaxSessionBytes / SessionBytes) - CountSessions(state);
+        var free = (state.Quota.MaxSessionBytes / SessionBytes) - (MeasureSessions(state.Store.Reader) / SessionBytes);
         return Fairness.Admits(state.Store.Reader.CountUnder(ZnodeKeys.SessionsOf(Owner)), free);
     }
 }

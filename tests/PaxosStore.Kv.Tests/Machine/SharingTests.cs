@@ -363,20 +363,45 @@ public sealed class SharingTests
     [Fact]
     public void A_full_catalog_leaves_half_of_the_store_and_still_takes_sessions()
     {
-        var register = ExtremeCommandTests.RegisterNode;
-        foreach (var output in (string[])[new('o', 50_000), ""])
-        {
-            var error = _store.RunUntilRefused(i =>
-                register with
-                {
-                    Checks = [new CatalogCheck("a", $"{output.Length} {i}", "c") { Output = output }],
-                }
-            );
-            Assert.Equal(ShareExceeded, error);
-        }
+        FillCatalog();
 
         Assert.Empty(_store.View.Alarms);
         Accept(CreateSession, CreateSession, Put("key", 500_000));
+    }
+
+    [Fact]
+    public void A_full_catalog_takes_the_new_address_of_an_agent_but_no_new_agent()
+    {
+        Accept(RegisterAgent("app", "10.0.0.1"));
+        FillCatalog();
+
+        Accept(RegisterAgent("app", "10.0.0.20"));
+        Assert.Equal(ShareExceeded, _store.Try(RegisterAgent("new", "10.0.0.3")));
+
+        static KvCommand RegisterAgent(string name, string address) =>
+            ExtremeCommandTests.RegisterNode with
+            {
+                Node = ExtremeCommandTests.RegisterNode.Node with { Name = name, Address = address },
+                Checks = [new CatalogCheck(name, CatalogCheck.NodeAlive, "") { Ttl = TimeSpan.FromSeconds(12) }],
+            };
+    }
+
+    [Theory]
+    [InlineData("catalog")]
+    [InlineData("leases")]
+    public void A_quota_must_leave_the_share_that_is_in_use(string share)
+    {
+        _store.Configure(8 * MiB, Retention.Default);
+        var check = new CatalogCheck("a", "", "c") { Output = new('o', 50_000) };
+        Func<int, KvCommand> add =
+            share == "catalog"
+                ? i => ExtremeCommandTests.RegisterNode with { Checks = [check with { Id = $"{i}" }] }
+                : _ => new LeaseGrantCommand(0, 3_600) { Origin = Greedy };
+        Accept([.. Enumerable.Range(0, share == "catalog" ? 50 : 2_500).Select(add)]);
+
+        Assert.Equal(QuotaDoesNotFit, _store.Try(Set("a/", 4 * MiB)));
+
+        Accept(Set("a/", 2 * MiB), add(-1));
     }
 
     [Theory]
@@ -627,6 +652,20 @@ public sealed class SharingTests
             var status = areSuspected ? CheckStatus.Passing : CheckStatus.Critical;
             var result = new CheckStatusCommand("a", check.Id, status, "", definition);
             return new ProbeCommand(runner, areSuspected ? ProbeVerdict.Suspected : ProbeVerdict.Final, result);
+        }
+    }
+
+    private void FillCatalog()
+    {
+        foreach (var output in (string[])[new('o', 50_000), ""])
+        {
+            var error = _store.RunUntilRefused(i =>
+                ExtremeCommandTests.RegisterNode with
+                {
+                    Checks = [new CatalogCheck("a", $"{output.Length} {i}", "c") { Output = output }],
+                }
+            );
+            Assert.Equal(ShareExceeded, error);
         }
     }
 

@@ -116,6 +116,18 @@ public sealed class AgentHostTests : AgentTestBase
     }
 
     [Fact]
+    public async Task An_agent_that_remembers_nothing_keeps_the_overridden_tags_of_a_file()
+    {
+        const string Primary = """{"Service":"db","Tags":["primary"],"EnableTagOverride":true}""";
+        WriteFile("a.json", """{"service":{"name":"db","tags":["replica"],"enable_tag_override":true}}""");
+        await Server.OkAsync($$"""PUT catalog/register {"Node":"app","Address":"127.0.1.1","Service":{{Primary}}}""");
+
+        await StartAgentAsync(keepsData: false);
+
+        Assert.Equal("primary", $"{(await Server.OkAsync("GET catalog/service/db")).Json[0]!["ServiceTags"]![0]}");
+    }
+
+    [Fact]
     public async Task An_agent_that_remembers_nothing_takes_over_its_node_and_changes_nothing()
     {
         WriteFile("a.json", """{"services":[{"name":"file","check":{"ttl":"1h"}},{"name":"deleted"}]}""");
