@@ -15,6 +15,11 @@ internal sealed class SqliteSession(string connectionString, string table) : IWr
 
     public DbConnection Connection => _connection ?? throw new InvalidOperationException("The session is closed.");
 
+    private string LogPath => $"{Connection.DataSource}-wal";
+
+    // This file holds the locks of the log. If it is deleted, the next process writes without regard to this one.
+    private string IndexPath => $"{Connection.DataSource}-shm";
+
     public Task LockAsync(string persistenceId)
     {
         var path = $"{SqliteFile.PathOf(connectionString)}-{persistenceId}.lock";
@@ -46,7 +51,7 @@ internal sealed class SqliteSession(string connectionString, string table) : IWr
 
         // The first read creates the log's file.
         await HasTableAsync().ConfigureAwait(false);
-        string[] paths = [_connection.DataSource, $"{_connection.DataSource}-wal"];
+        string[] paths = [_connection.DataSource, LogPath, IndexPath];
         _files = [.. paths.Where(File.Exists).Select(path => (path, FileStatus.Of(path)))];
     }
 
@@ -54,19 +59,24 @@ internal sealed class SqliteSession(string connectionString, string table) : IWr
         await Connection.QueryAsync($"PRAGMA table_info({table})").ConfigureAwait(false) is not [];
 
     /// <summary>SQLite would go on to commit into a file that a cleanup job has deleted.</summary>
-    public Task<string?> CheckAsync()
+    public async Task<string?> CheckAsync()
     {
         if (Array.Find(_files, file => !IsInPlace(file)).Path is not { } lost)
         {
-            return Task.FromResult<string?>(null);
+            return null;
         }
 
-        // The log belongs to the former file. SQLite would apply it to a backup that has taken that file's place. The
-        // last rows would then hide the loss, in a file that no start can read.
-        if (_files is [_, var log] && IsInPlace(log))
+        if (lost == LogPath)
         {
-            File.Delete(log.Path);
-            File.Delete($"{_files[0].Path}-shm");
+            // Only the open connections can still read the deleted log, and closing one of several does not save it.
+            await Connection.ExecuteAsync("PRAGMA wal_checkpoint(TRUNCATE)").ConfigureAwait(false);
+        }
+        else if (lost == Connection.DataSource && _files.Any(file => file.Path == LogPath && IsInPlace(file)))
+        {
+            // The log belongs to the former file. SQLite would apply it to a backup that has taken that file's place.
+            // The last rows would then hide the loss, in a file that no start can read.
+            File.Delete(LogPath);
+            File.Delete(IndexPath);
         }
 
         throw new SessionException($"{lost} has been deleted or replaced", mayPass: true);
@@ -77,13 +87,16 @@ internal sealed class SqliteSession(string connectionString, string table) : IWr
     }
 
     /// <summary>
-    /// Only the lock of another connection and a full disk may pass. After a failed fsync, a row can be visible
-    /// although the disk lacks it, so no later session can find out whether the write has arrived.
+    /// Only the lock of another connection, a full disk, and a table that a restore has dropped may pass. After a
+    /// failed fsync, a row can be visible although the disk lacks it, so no later session can find out whether the
+    /// write has arrived.
     /// </summary>
     public DatabaseError Describe(Exception failure)
     {
         var cause = failure is AggregateException all ? all.InnerExceptions[^1] : failure.GetBaseException();
-        var mayPass = cause is SqliteException { SqliteErrorCode: SqliteFile.Busy or SqliteFile.Full };
+        var mayPass =
+            cause is SqliteException { SqliteErrorCode: SqliteFile.Busy or SqliteFile.Full }
+            || (cause is SqliteException && cause.Message.Contains("no such table", StringComparison.Ordinal));
         return new DatabaseError(cause.Message, mayPass);
     }
 

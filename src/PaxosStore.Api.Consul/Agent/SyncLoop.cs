@@ -216,7 +216,8 @@ internal sealed class SyncLoop(
             host.IsKnown ? new FileManifest([.. files.ServiceIds], [.. files.CheckIds]) : null,
             _isInSync ? _entries!.Version : "",
             FindResults(state),
-            rights.GetVersions()
+            rights.GetVersions(),
+            options.HttpEndPoint.Port
         );
     }
 

@@ -1,3 +1,4 @@
+using System.Text.Json;
 using PaxosStore.Kv.Consul;
 
 namespace PaxosStore.Api.Consul.AgentSupport;
@@ -10,6 +11,14 @@ internal static class AgentLease
 {
     /// <summary>With the default lock delay of 15 seconds, a dead host's lock is available within 30 seconds.</summary>
     internal static readonly TimeSpan Ttl = TimeSpan.FromSeconds(12);
+
+    /// <summary>An agent that has renewed its lease within this time counts as running.</summary>
+    internal static readonly TimeSpan RunningTime = TimeSpan.FromSeconds(5);
+
+    internal static FileManifest ReadManifest(CatalogCheck? lease) =>
+        lease is { Definition.Length: > 0 }
+            ? JsonSerializer.Deserialize(lease.Definition, AgentJson.Default.FileManifest)!
+            : new([], []);
 
     internal static CatalogCheck Create(string node) =>
         new(node, CatalogCheck.NodeAlive, "Serf Health Status")

@@ -42,12 +42,14 @@ internal sealed record AgentIdentity(string Node, string Address);
 /// The <see cref="TokenRights.Version"/> that the agent has for each token, by digest. The empty digest stands for the
 /// callers without credentials.
 /// </param>
+/// <param name="Port">The agent's HTTP port, which tells two agents of one host apart.</param>
 internal sealed record SyncRequest(
     NodeDescription Node,
     FileManifest? Files,
     string Version,
     CheckState[] Results,
-    Dictionary<string, string> Tokens
+    Dictionary<string, string> Tokens,
+    int Port = 0
 );
 
 /// <summary>Tells an agent what has changed in the store.</summary>
@@ -85,7 +87,11 @@ internal sealed record EntryRegistration(CatalogService? Service, CatalogCheck[]
 /// The IDs that an agent's files define. The store keeps them, so that an agent without a data directory can remove a
 /// definition that was deleted while it was down.
 /// </summary>
-internal sealed record FileManifest(string[] Services, string[] Checks);
+internal sealed record FileManifest(string[] Services, string[] Checks)
+{
+    /// <summary>Gets the HTTP port of the agent that has stored this manifest.</summary>
+    public int Port { get; init; }
+}
 
 /// <summary>Converts a service without its node. It reads by the rules of <c>/v1/catalog/register</c>.</summary>
 internal sealed class ServiceConverter : JsonConverter<CatalogService>

@@ -1,6 +1,7 @@
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
+using Microsoft.AspNetCore.Http;
 using PaxosStore.Api.Consul.AgentSupport;
 using PaxosStore.Api.Consul.Calls;
 using PaxosStore.Api.Consul.Json;
@@ -95,13 +96,23 @@ internal sealed class AgentSyncEndpoint(
         var agent = RequireAgent(call);
         var storedNode = catalog.Node(agent.Node)?.Record;
         var storedLease = AgentLease.Find(catalog, agent.Node);
+        var storedManifest = AgentLease.ReadManifest(storedLease);
+        if (storedManifest.Port != request.Port && IsRunning(storedLease, catalog))
+        {
+            // Each of two agents on one host would remove the services of the other.
+            throw new ConsulException(
+                StatusCodes.Status409Conflict,
+                $"Node name \"{agent.Node}\" is in use by the agent on port {storedManifest.Port} of the same "
+                    + "host: stop it, or choose another name with --node"
+            );
+        }
+
+        var manifest = (request.Files ?? storedManifest) with { Port = request.Port };
         var node = Describe(agent, request.Node, catalog);
         var lease = AgentLease.Create(node.Name) with
         {
             DeregisterAfter = options.DeadNodeTimeout,
-            Definition = request.Files is { } files
-                ? JsonSerializer.Serialize(files, AgentJson.Default.FileManifest)
-                : storedLease?.Definition ?? "",
+            Definition = JsonSerializer.Serialize(manifest, AgentJson.Default.FileManifest),
         };
         var isCurrent =
             (storedLease?.Definition, storedLease?.DeregisterAfter) == (lease.Definition, lease.DeregisterAfter)
@@ -130,6 +141,10 @@ internal sealed class AgentSyncEndpoint(
             new CheckStatusCommand(node.Name, lease.Id, lease.Status, lease.Output, Definition: 0)
         );
     }
+
+    private bool IsRunning(CatalogCheck? lease, CatalogView catalog) =>
+        lease is { Status: CheckStatus.Passing }
+        && catalog.GetDeadline(lease) - lease.Ttl + AgentLease.RunningTime > unguarded.LogTimeEstimate;
 
     private static CatalogNode Describe(AgentIdentity agent, NodeDescription description, CatalogView catalog)
     {
@@ -194,11 +209,10 @@ internal sealed class AgentSyncEndpoint(
             return null;
         }
 
-        var manifest = AgentLease.Find(catalog, node)?.Definition ?? "";
         return new NodeEntries(
             version,
             catalog.Node(node)?.Record.Id ?? "",
-            manifest.Length > 0 ? JsonSerializer.Deserialize(manifest, AgentJson.Default.FileManifest)! : new([], []),
+            AgentLease.ReadManifest(AgentLease.Find(catalog, node)),
             catalog.ScanServices(node).Select(service => service.Record),
             [
                 .. checks

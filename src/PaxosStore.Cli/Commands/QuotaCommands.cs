@@ -27,7 +27,8 @@ internal static class QuotaCommands
     private static readonly Option<string> Application = Symbols.Text(
         "--app",
         "NAME",
-        "The application's user or role. It always gets some leases, and warnings show its name."
+        "The application's user, which always gets some leases. Consul's tokens need the role of that name from "
+            + "'paxosctl role', not an ACL role. Warnings show the name."
     );
 
     internal static Command Create() =>
@@ -144,6 +145,17 @@ internal static class QuotaCommands
     {
         var (quota, _) = await PlanAsync(context, context.Get(Application));
         var row = await ApplyAsync(context, quota);
+        if (
+            context.Get(Application) is { Length: > 0 } name
+            && !(await context.Client.Auth.ListUsersAsync(context.Cancellation)).Contains(name)
+        )
+        {
+            context.Output.Warn(
+                $"warning: there is no user {name}, so the quota reserves no leases, and sessions only for Consul's "
+                    + $"tokens with the role {name} of 'paxosctl role list'"
+            );
+        }
+
         context.Output.Result(Describe(row), row);
         return Ctl.Success;
     }

@@ -189,6 +189,14 @@ public sealed class CatalogView(KvView view)
             : last;
     }
 
+    /// <summary>Returns the time of the log at which the timer of a check ends, or null if it has none.</summary>
+    public TimeSpan? GetDeadline(CatalogCheck check)
+    {
+        ArgumentNullException.ThrowIfNull(check);
+        var timer = view.Find(CatalogKeys.Of(CatalogKeys.Checks, check.Node, check.Id))?.Lease ?? 0;
+        return timer == 0 ? null : view.Leases[timer].Deadline;
+    }
+
     /// <summary>Returns whether the lease of a token from a login is over at a time of the log.</summary>
     public bool IsOverdue(AclToken token, TimeSpan logTime)
     {

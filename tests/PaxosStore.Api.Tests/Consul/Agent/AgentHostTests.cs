@@ -1,3 +1,5 @@
+using System.Net;
+using Microsoft.Extensions.DependencyInjection;
 using PaxosStore.Api.Consul.Agent;
 using PaxosStore.Api.Consul.Checks;
 using PaxosStore.Kv.Consul;
@@ -113,6 +115,23 @@ public sealed class AgentHostTests : AgentTestBase
         Assert.Equal("leader", $"{(await changed).Json["Tags"]![0]}");
         await UntilAsync(Server, "catalog/service/web?tag=leader", "\"ServicePort\":80");
         Assert.Equal("web", ListStoredServices());
+    }
+
+    [Fact]
+    public async Task A_second_agent_of_a_host_gets_the_node_only_after_the_first_has_stopped()
+    {
+        var agent = await StartAgentAsync();
+        await agent.OkAsync(Register + Web);
+        var port = new IPEndPoint(IPAddress.Loopback, FreePorts.One());
+        await using var second = Build(Options with { HttpEndPoint = port, DnsEndPoint = null, DataDirectory = null });
+        await second.StartAsync();
+        var sync = second.Services.GetRequiredService<SyncLoop>();
+
+        Assert.Contains("of the same host", await sync.RequestAsync(), StringComparison.Ordinal);
+
+        await StopAgentAsync();
+        await Poll.UntilAsync("the second agent is in sync", async () => await sync.RequestAsync() is null);
+        await second.StopAsync();
     }
 
     [Fact]

@@ -13,6 +13,7 @@ public abstract class AgentTestBase : IAsyncLifetime
 {
     internal const string Register = ConsulTestBase.Register;
 
+    private readonly IPEndPoint _httpEndPoint = new(IPAddress.Loopback, FreePorts.One());
     private WebApplication? _agent;
 
     internal ConsulHost Host { get; private set; } = null!;
@@ -52,7 +53,7 @@ public abstract class AgentTestBase : IAsyncLifetime
     {
         var options = new AgentOptions("app", IPAddress.Parse("127.0.1.1"), servers ?? [Host.Address])
         {
-            HttpEndPoint = new IPEndPoint(IPAddress.Loopback, FreePorts.One()),
+            HttpEndPoint = _httpEndPoint,
             DnsEndPoint = new IPEndPoint(IPAddress.Loopback, FreePorts.One()),
             ServerDnsPort = Host.DnsEndPoint.Port,
             DataDirectory = keepsData ? Data : null,

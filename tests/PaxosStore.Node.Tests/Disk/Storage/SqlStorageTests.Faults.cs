@@ -400,6 +400,41 @@ public sealed partial class SqlStorageTests
 
     [SkippableFact]
     [Trait("Suite", "Long")]
+    public async Task A_member_saves_a_deleted_SQLite_log_although_another_connection_is_open()
+    {
+        Skip.If(OperatingSystem.IsWindows(), "Windows deletes no open file");
+        await using var site = new Site(await DatabaseAsync(Sqlite));
+        await site.FormAsync("a");
+        await site.Cluster.FillAsync("a", "key/", 20);
+
+        await using (await site.ConfigureAsync("SELECT count(*) FROM journal", "SELECT 1"))
+        {
+            File.Delete(Path.Combine(_path, "any.db-wal"));
+            await site.Cluster.LogsAsync("a", "has been deleted or replaced");
+            await site.Cluster.PutAsync("a", "after", "loss");
+        }
+
+        await site.RestartAsync("a");
+        await site.AssertFilledAsync("key/", 20);
+    }
+
+    [Fact]
+    [Trait("Suite", "Long")]
+    public async Task A_member_writes_its_data_again_if_a_restore_drops_its_SQLite_table()
+    {
+        await using var site = new Site(await DatabaseAsync(Sqlite));
+        await site.FormAsync("a");
+        await site.Cluster.FillAsync("a", "key/", 20);
+
+        await site.ExecuteAsync("DROP TABLE journal");
+
+        await site.Cluster.LogsAsync("a", "the journal is complete again");
+        await site.RestartAsync("a");
+        await site.AssertFilledAsync("key/", 20);
+    }
+
+    [SkippableFact]
+    [Trait("Suite", "Long")]
     public async Task A_member_writes_its_data_again_if_a_backup_replaces_its_SQLite_file()
     {
         Skip.If(OperatingSystem.IsWindows(), "Windows replaces no open file");
