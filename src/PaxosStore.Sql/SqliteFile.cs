@@ -27,6 +27,15 @@ internal static class SqliteFile
     /// <summary>SQLITE_FULL: the disk had no space for a write, and SQLite has rolled back its transaction.</summary>
     public const int Full = 13;
 
+    /// <summary>SQLITE_IOERR_SHORT_READ: a log is shorter than its index says, because somebody deleted it.</summary>
+    public const int ShortRead = 522;
+
+    /// <summary>SQLITE_IOERR_SHMOPEN: the index of the log could not be created, for example on a full disk.</summary>
+    public const int IndexNotOpened = 4618;
+
+    /// <summary>SQLITE_IOERR_SHMSIZE: the index of the log could not grow.</summary>
+    public const int IndexNotGrown = 4874;
+
     private const string WaitForLocks = "PRAGMA busy_timeout = 2000";
     private const string NoFile = "--storage-connection names no SQLite file: set it to Data Source=<file>";
 

@@ -86,18 +86,10 @@ internal sealed class SqliteSession(string connectionString, string table) : IWr
             && (file.Status is not { } opened || FileStatus.Of(file.Path)?.IsSameFile(opened) != false);
     }
 
-    /// <summary>
-    /// Only the lock of another connection, a full disk, and a table that a restore has dropped may pass. After a
-    /// failed fsync, a row can be visible although the disk lacks it, so no later session can find out whether the
-    /// write has arrived.
-    /// </summary>
     public DatabaseError Describe(Exception failure)
     {
         var cause = failure is AggregateException all ? all.InnerExceptions[^1] : failure.GetBaseException();
-        var mayPass =
-            cause is SqliteException { SqliteErrorCode: SqliteFile.Busy or SqliteFile.Full }
-            || (cause is SqliteException && cause.Message.Contains("no such table", StringComparison.Ordinal));
-        return new DatabaseError(cause.Message, mayPass);
+        return new DatabaseError(cause.Message, cause is SqliteException error && MayPass(error));
     }
 
     public void Close()
@@ -113,6 +105,18 @@ internal sealed class SqliteSession(string connectionString, string table) : IWr
             Close();
         }
     }
+
+    /// <summary>
+    /// Only errors that precede a commit may pass, such as that of a table which a restore has dropped. After a failed
+    /// fsync, a row can be visible although the disk lacks it, so no later session can find out whether it has arrived.
+    /// </summary>
+    private static bool MayPass(SqliteException error) =>
+        error.SqliteErrorCode is SqliteFile.Busy or SqliteFile.Full
+        || error.SqliteExtendedErrorCode
+            is SqliteFile.ShortRead
+                or SqliteFile.IndexNotOpened
+                or SqliteFile.IndexNotGrown
+        || error.Message.Contains("no such table", StringComparison.Ordinal);
 
     private static FileStream TakeLock(string path)
     {

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Security.Cryptography;
 using PaxosStore.Api.Consul.AgentSupport;
 using PaxosStore.Api.Consul.Checks;
 using PaxosStore.Api.Consul.Model;
@@ -54,9 +55,9 @@ internal sealed class HostNode(
     {
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(aborted);
         timeout.CancelAfter(wait);
-        var known = ServiceConverter.Format(service);
+        var known = Hash(service);
         var state = _state;
-        while (state.FindService(service.Id) is { } now && ServiceConverter.Format(now.Record).SequenceEqual(known))
+        while (state.FindService(service.Id) is { } now && Hash(now.Record).SequenceEqual(known))
         {
             await host.WaitForChangeAsync(state)
                 .WaitAsync(timeout.Token)
@@ -71,6 +72,9 @@ internal sealed class HostNode(
         }
 
         return true;
+
+        // Each waiting query keeps this, and a service may take megabytes.
+        static byte[] Hash(CatalogService service) => SHA256.HashData(ServiceConverter.Format(service));
     }
 
     public Task RegisterAsync(CatalogService? service, ImmutableArray<CatalogCheck> checks, bool replacesChecks = false)

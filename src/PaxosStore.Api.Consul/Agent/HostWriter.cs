@@ -1,4 +1,5 @@
 using Microsoft.AspNetCore.Http;
+using PaxosStore.Api.Consul.AgentSupport;
 
 namespace PaxosStore.Api.Consul.Agent;
 
@@ -48,22 +49,28 @@ internal sealed class HostWriter(HostStore host, ServerClient client, SyncLoop s
         CancellationToken aborted
     )
     {
-        string? refusal = null;
+        ConsulException? refusal = null;
         try
         {
             await client.TryPutAsync(write.Path, write.Body, write.By, client.Shorten(Patience), aborted);
         }
-        catch (ConsulException e) when (write.IsWithdrawal && e.Status >= StatusCodes.Status500InternalServerError)
+        catch (ConsulException e) when (write.IsWithdrawal && !RefusesCaller(e))
         {
-            refusal = e.Message;
+            refusal = e;
         }
 
         host.Commit(change, mayGrow: write.IsRegistration, write.IsWithdrawal);
         if (refusal is not null)
         {
-            throw ConsulException.ServerError(
-                $"{refusal}; the change is in effect on this host, but not in the catalog"
+            throw new ConsulException(
+                refusal.Status,
+                $"{refusal.Message}; the change is in effect on this host, but not in the catalog"
             );
         }
     }
+
+    /// <summary>A refusal of the agent itself, like a full store, must not keep traffic on a service.</summary>
+    private static bool RefusesCaller(ConsulException e) =>
+        e.Status is < StatusCodes.Status500InternalServerError and not StatusCodes.Status409Conflict
+        && !e.Message.Contains(AgentProtocol.AgentDenied, StringComparison.Ordinal);
 }

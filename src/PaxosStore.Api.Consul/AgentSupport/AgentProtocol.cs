@@ -18,6 +18,7 @@ internal static class AgentProtocol
     internal const string SyncPath = "/v1/internal/agent/sync";
     internal const string RegisterPath = "/v1/internal/agent/register";
     internal const string RightsPath = "/v1/internal/agent/rights";
+    internal const string AgentDenied = "Permission denied: the agent needs a token";
     internal const int MaxOutputLength = 8192;
 
     /// <summary>The number of tokens whose rights an agent keeps.</summary>

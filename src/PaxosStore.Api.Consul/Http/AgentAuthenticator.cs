@@ -72,7 +72,7 @@ internal sealed class AgentAuthenticator(Authenticator authenticator)
         catch (KvException e) when (ConsulException.From(e).Status == StatusCodes.Status403Forbidden)
         {
             throw ConsulException.Forbidden(
-                $"Permission denied: the agent needs a token with write access to node \"{node}\" in --token-file"
+                $"{AgentProtocol.AgentDenied} with write access to node \"{node}\" in --token-file"
             );
         }
     }

@@ -11,7 +11,7 @@ internal sealed record CheckRegistration : CheckDefinition
     private const int MaxChecksPerRequest = 256;
 
     // Each result that an agent reports has the ID. The default ID is longer than that of the check's service.
-    private const int MaxIdLength = 2048;
+    internal const int MaxIdLength = 2048;
     private static readonly TimeSpan MinDeregistrationDelay = TimeSpan.FromMinutes(1);
 
     public string ID { get; set; } = "";

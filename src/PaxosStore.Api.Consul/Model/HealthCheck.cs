@@ -53,7 +53,7 @@ internal record HealthCheck : Indexed
             throw ConsulException.ServerError($"check node \"{Node}\" does not match node \"{node}\"");
         }
 
-        var id = CheckID.IfEmpty(Name);
+        var id = ConsulNames.CheckLength(CheckID.IfEmpty(Name), CheckRegistration.MaxIdLength);
         if (id.Length == 0)
         {
             throw ConsulException.ServerError(

@@ -240,6 +240,26 @@ public sealed class AgentHostTests : AgentTestBase
     }
 
     [Fact]
+    public async Task A_removal_takes_effect_on_the_host_while_the_members_refuse_the_agent()
+    {
+        var agent = await StartAgentAsync();
+        await agent.OkAsync(Register + Web);
+        await Server.OkAsync("""PUT catalog/register {"Node":"app","Address":"127.0.9.9"}""");
+
+        await agent.FailsAsync("PUT agent/service/deregister/web", 409, "is in effect");
+
+        await agent.FailsAsync("GET agent/health/service/id/web", 404, "");
+    }
+
+    [Fact]
+    public Task The_catalog_takes_no_check_whose_ID_is_too_long_for_its_removal() =>
+        Server.FailsAsync(
+            $$$"""PUT catalog/register {"Node":"app","Address":"a","Check":{"CheckID":"{{{new string('<', 2_049)}}}"}}""",
+            400,
+            "2048"
+        );
+
+    [Fact]
     public async Task The_agent_cleans_up_a_node_that_others_have_filled_while_it_was_down()
     {
         await (await StartAgentAsync()).OkAsync(Register + Web);
