@@ -17,9 +17,6 @@ internal sealed class SqliteSession(string connectionString, string table) : IWr
 
     private string LogPath => $"{Connection.DataSource}-wal";
 
-    // This file holds the locks of the log. If it is deleted, the next process writes without regard to this one.
-    private string IndexPath => $"{Connection.DataSource}-shm";
-
     public Task LockAsync(string persistenceId)
     {
         var path = $"{SqliteFile.PathOf(connectionString)}-{persistenceId}.lock";
@@ -51,7 +48,7 @@ internal sealed class SqliteSession(string connectionString, string table) : IWr
 
         // The first read creates the log's file.
         await HasTableAsync().ConfigureAwait(false);
-        string[] paths = [_connection.DataSource, LogPath, IndexPath];
+        string[] paths = [_connection.DataSource, LogPath];
         _files = [.. paths.Where(File.Exists).Select(path => (path, FileStatus.Of(path)))];
     }
 
@@ -76,7 +73,7 @@ internal sealed class SqliteSession(string connectionString, string table) : IWr
             // The log belongs to the former file. SQLite would apply it to a backup that has taken that file's place.
             // The last rows would then hide the loss, in a file that no start can read.
             File.Delete(LogPath);
-            File.Delete(IndexPath);
+            File.Delete($"{Connection.DataSource}-shm");
         }
 
         throw new SessionException($"{lost} has been deleted or replaced", mayPass: true);

@@ -112,17 +112,26 @@ internal sealed class CatalogDifference(string node, HostState host, NodeEntries
     internal IEnumerable<CheckState> FindResults(bool includesOutputs)
     {
         var length = 0;
-        var known = host.Checks.Values.Select(check => (Own: check.Record, Stored: FindEqual(check.Record)));
+
+        // An outdated definition gets the results too. If its repair is denied, it would otherwise pass for ever.
+        var known = host.Checks.Select(check =>
+            (Own: check.Value.Record, Stored: _checks.GetValueOrDefault(check.Key))
+        );
         foreach (var (own, stored) in known.OrderBy(check => check.Own.Status == check.Stored?.Record.Status))
         {
-            if (stored is null || AgentLease.NeedsCatalog(own))
+            if (
+                stored is null
+                || !AreSame(own.ServiceId, stored.Record.ServiceId)
+                || AgentLease.NeedsCatalog(own)
+                || AgentLease.NeedsCatalog(stored.Record)
+            )
             {
                 continue;
             }
 
             var output = own.Output[..Math.Min(own.Output.Length, AgentProtocol.MaxOutputLength)];
             var isOutputDue = includesOutputs || own.Kind == CheckKind.Ttl || stored.Record.Output.Length == 0;
-            var isDue = own.Status != stored.Record.Status || (isOutputDue && output != stored.Record.Output);
+            var isDue = own.Status != stored.Record.Status || (isOutputDue && !stored.HasOutput(output));
             var cost = ResultOverhead + own.Id.Length + output.Length;
             if (isDue && length + cost <= MaxReportLength)
             {

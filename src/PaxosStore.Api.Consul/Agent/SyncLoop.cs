@@ -90,7 +90,7 @@ internal sealed class SyncLoop(
             try
             {
                 var write = CatalogWrite.Deregister(options.NodeName, serviceId: "", checkId: "", by: null);
-                await client.PutAsync(write.Path, write.Body, write.By, aborted);
+                using var response = await client.PutAsync(write.Path, write.Body, write.By, aborted);
                 _hasLeft = true;
             }
             finally

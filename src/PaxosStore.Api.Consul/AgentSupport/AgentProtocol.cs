@@ -1,4 +1,6 @@
 using System.Runtime.InteropServices;
+using System.Security.Cryptography;
+using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using ARSoft.Tools.Net.Dns;
@@ -76,7 +78,31 @@ internal sealed record NodeEntries(
 );
 
 /// <summary>A check in the catalog, with the revision of its last change.</summary>
-internal sealed record StoredCheck(CatalogCheck Record, long Revision);
+internal sealed record StoredCheck(CatalogCheck Record, long Revision)
+{
+    // The length of a SHA-256 in Base64, so that a digest is its own short form.
+    private const int DigestLength = 44;
+
+    /// <summary>
+    /// Replaces an output that the agent only compares. Each change sends all checks again, and with their outputs they
+    /// would never arrive over a thin link. The agent takes over the outputs of a remote alias and of an expiry.
+    /// </summary>
+    internal StoredCheck WithShortOutput() =>
+        AgentLease.NeedsCatalog(Record)
+        || Record.Output.StartsWith(CatalogCheck.DescribeExpiry(""), StringComparison.Ordinal)
+            ? this
+            : this with
+            {
+                Record = Record with { Output = Shorten(Record.Output) },
+            };
+
+    internal bool HasOutput(string output) => Shorten(output) == Shorten(Record.Output);
+
+    private static string Shorten(string output) =>
+        output.Length <= DigestLength
+            ? output
+            : Convert.ToBase64String(SHA256.HashData(Encoding.UTF8.GetBytes(output)));
+}
 
 /// <summary>A check's result. The store discards it if the check has changed since the revision.</summary>
 internal sealed record CheckState(string Id, long Revision, CheckStatus Status, string Output);

@@ -54,7 +54,7 @@ internal sealed class AgentSyncEndpoint(
         var view = call.Account.Meter(store.View);
         var isOpen = view.Auth.IsOpen(ClientApi.Consul);
         var rights = isOpen ? [] : FindChangedRights(call, view, request.Tokens);
-        var reply = new SyncReply(ListEntries(agent.Node, view, request.Version), isOpen, rights);
+        var reply = new SyncReply(ListEntries(agent.Node, view, request), isOpen, rights);
         await call.StreamJsonAsync(output => SyncReplyWriter.WriteAsync(output, reply), values: []);
     }
 
@@ -134,6 +134,14 @@ internal sealed class AgentSyncEndpoint(
         {
             // The next sync tries the new fields again. Until then, the host must not lose its locks.
         }
+        catch (KvException e) when (e.Code == KvErrorCode.TooCostly && storedLease is not null)
+        {
+            // Others have put more on the node than a command may read. The agent needs the reply to remove that.
+            if (storedNode!.Address != node.Address)
+            {
+                return;
+            }
+        }
 
         // Renew with a status update instead of a registration, which a full store refuses.
         await store.ExecuteAsync(
@@ -194,7 +202,7 @@ internal sealed class AgentSyncEndpoint(
         }
     }
 
-    private static NodeEntries? ListEntries(string node, KvView view, string knownVersion)
+    private static NodeEntries? ListEntries(string node, KvView view, SyncRequest request)
     {
         var catalog = new CatalogView(view);
         var checks = catalog.ChecksOf(node).ToList();
@@ -204,11 +212,12 @@ internal sealed class AgentSyncEndpoint(
         var version =
             $"{view.Cluster.Incarnation}-{catalog.LastChange(CatalogTopic.Node(node))}-{checks.Count}-"
             + $"{checks.Select(check => check.ModRevision).DefaultIfEmpty().Max()}";
-        if (version == knownVersion)
+        if (version == request.Version)
         {
             return null;
         }
 
+        var adopts = request.Files is null;
         return new NodeEntries(
             version,
             catalog.Node(node)?.Record.Id ?? "",
@@ -217,7 +226,8 @@ internal sealed class AgentSyncEndpoint(
             [
                 .. checks
                     .Where(check => !check.Record.IsAgentLease())
-                    .Select(check => new StoredCheck(check.Record, check.ModRevision)),
+                    .Select(check => new StoredCheck(check.Record, check.ModRevision))
+                    .Select(check => adopts ? check : check.WithShortOutput()),
             ]
         );
     }

@@ -39,7 +39,7 @@ internal sealed class QuotasService(IKvStore store) : Quotas.QuotasBase
         var (division, shares) = (view.Division, view.RestForShares);
         var data = Footprint.Max(division.RestUsed, division.MinRest);
         var kept = Footprint.Max(data, shares);
-        var reason = kept == data ? "" : ", so that the catalog, the leases and the sessions stay within their shares";
+        var reason = kept == data ? "" : ", for the shares of Consul's catalog and ZooKeeper's sessions";
         var free = Footprint.Max(division.Limit - division.Reserved - kept, default);
         return $"a quota of {Show(limit)} does not fit: the store holds {Show(division.Limit)}, the present quotas "
             + $"reserve {Show(division.Reserved)}, and the data without a quota keeps {Show(kept)}{reason}. So the "

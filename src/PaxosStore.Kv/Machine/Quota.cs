@@ -189,27 +189,25 @@ internal readonly struct Quota(KvState state)
     {
         var (present, after) = (state.Store.Prefixes, StoreDivision.Of(Limit, Live, next));
         var heldFree = next.Quotas.Sum - next.Covered - (present.Quotas.Sum - present.Covered);
-        var shares = GetRestForShares(state.Store.CatalogBytes, state.Store.Leases.ClientLeases, state.Store.Reader);
-        return (after.Reserved - Division.Reserved).Fits(Limit - after.Reserved - after.MinRest)
-            && heldFree.Fits(Limit - after.Reserved - Footprint.Max(after.RestUsed, shares));
+        var minRest = Footprint.Max(after.MinRest, GetRestForShares(state.Store.CatalogBytes, state.Store.Reader));
+        return (after.Reserved - Division.Reserved).Fits(Limit - after.Reserved - minRest)
+            && heldFree.Fits(Limit - after.Reserved - after.RestUsed);
     }
 
-    /// <summary>Returns the smallest rest whose shares hold the catalog, the leases and ZooKeeper's sessions.</summary>
+    /// <summary>Returns the smallest rest whose shares hold Consul's catalog and ZooKeeper's sessions.</summary>
     /// <remarks>
     /// The shares shrink with the rest. A new quota could otherwise put the catalog beyond its share, and no program
-    /// would get a session for its next election. One caller may hold only half of the leases or the sessions.
+    /// would get a session for its next election. Leases need no such care, because each caller gets its first ones.
     /// </remarks>
-    public static Footprint GetRestForShares(long catalogBytes, long clientLeases, MvccReader keys)
+    public static Footprint GetRestForShares(long catalogBytes, MvccReader keys)
     {
-        var leases = 2 * clientLeases * Costs.LeaseBytes;
-        var sessions = 2 * ZnodeConnectCommand.MeasureSessions(keys);
-        long[] rests =
-        [
-            catalogBytes > Costs.MinCatalogBytes ? catalogBytes * Costs.CatalogShareDivisor : 0,
-            leases > Costs.MinClientLeases * Costs.LeaseBytes ? leases * Costs.LeaseShareDivisor : 0,
-            sessions > Costs.MinCacheBytes ? sessions * Costs.PartDivisor : 0,
-        ];
-        return Footprint.InMemory(rests.Max());
+        var sessionBytes = ZnodeConnectCommand.MeasureSessions(keys);
+        return Footprint.InMemory(
+            Math.Max(
+                catalogBytes > Costs.MinCatalogBytes ? catalogBytes * Costs.CatalogShareDivisor : 0,
+                sessionBytes > Costs.MinCacheBytes ? sessionBytes * Costs.PartDivisor : 0
+            )
+        );
     }
 
     /// <summary>Returns the reason to roll back a command that has just run, if there is one.</summary>

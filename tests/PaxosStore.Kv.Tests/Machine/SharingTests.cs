@@ -387,21 +387,20 @@ public sealed class SharingTests
     }
 
     [Theory]
-    [InlineData("catalog")]
-    [InlineData("leases")]
-    public void A_quota_must_leave_the_share_that_is_in_use(string share)
+    [InlineData(0)]
+    [InlineData(5)]
+    public void A_quota_must_leave_the_catalog_within_its_share(int usedMiB)
     {
         _store.Configure(8 * MiB, Retention.Default);
         var check = new CatalogCheck("a", "", "c") { Output = new('o', 50_000) };
-        Func<int, KvCommand> add =
-            share == "catalog"
-                ? i => ExtremeCommandTests.RegisterNode with { Checks = [check with { Id = $"{i}" }] }
-                : _ => new LeaseGrantCommand(0, 3_600) { Origin = Greedy };
-        Accept([.. Enumerable.Range(0, share == "catalog" ? 50 : 2_500).Select(add)]);
+        Accept([.. Enumerable.Range(0, 50).Select(Register)]);
+        Accept([.. Enumerable.Range(0, 10 * usedMiB).Select(i => Put($"a/{i}", 100_000))]);
 
         Assert.Equal(QuotaDoesNotFit, _store.Try(Set("a/", 4 * MiB)));
 
-        Accept(Set("a/", 2 * MiB), add(-1));
+        Accept(Set("a/", 2 * MiB), Register(-1));
+
+        KvCommand Register(int id) => ExtremeCommandTests.RegisterNode with { Checks = [check with { Id = $"{id}" }] };
     }
 
     [Theory]

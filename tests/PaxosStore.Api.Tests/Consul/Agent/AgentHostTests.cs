@@ -252,12 +252,12 @@ public sealed class AgentHostTests : AgentTestBase
     }
 
     [Fact]
-    public Task The_catalog_takes_no_check_whose_ID_is_too_long_for_its_removal() =>
-        Server.FailsAsync(
-            $$$"""PUT catalog/register {"Node":"app","Address":"a","Check":{"CheckID":"{{{new string('<', 2_049)}}}"}}""",
-            400,
-            "2048"
-        );
+    public async Task The_catalog_takes_no_check_whose_ID_is_too_long_for_its_removal()
+    {
+        var check = $$"""{"CheckID":"{{new string('<', 2_049)}}"}""";
+
+        await Server.FailsAsync($$"""PUT catalog/register {"Node":"a","Address":"a","Check":{{check}}}""", 400, "2048");
+    }
 
     [Fact]
     public async Task The_agent_cleans_up_a_node_that_others_have_filled_while_it_was_down()

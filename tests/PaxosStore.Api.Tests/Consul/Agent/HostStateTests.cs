@@ -61,10 +61,36 @@ public sealed class HostStateTests
             next.WithResult(check.Id, Pass, Seconds(1))
         );
 
-        var results = new CatalogDifference("app", state, entries).FindResults(includesOutputs: true);
-
-        Assert.Equal("beat", Assert.Single(results).Id);
+        Assert.Equal("beat", Assert.Single(FindResults(state, entries)).Id);
     }
+
+    [Fact]
+    public void An_agent_compares_a_long_output_by_its_digest()
+    {
+        var page = new ProbeResult(CheckStatus.Passing, new string('<', 4_000));
+        var state = HostState.Create("", [], []).Register(Web, Registrant.Anybody, Seconds(0));
+        var stored = new StoredCheck(Web.Checks[0] with { Status = page.Status, Output = page.Output }, Revision: 1);
+        var entries = new NodeEntries("", "", new([], []), [Web.Service!], [stored.WithShortOutput()]);
+
+        Assert.InRange(entries.Checks[0].Record.Output.Length, 1, 44);
+        Assert.Empty(FindResults(state.WithResult("beat", page, Seconds(1)), entries));
+        Assert.Single(
+            FindResults(state.WithResult("beat", page with { Output = page.Output + "!" }, Seconds(1)), entries)
+        );
+    }
+
+    [Fact]
+    public void A_check_whose_stored_definition_is_outdated_still_reports_its_failure()
+    {
+        var state = HostState.Create("", [], []).Register(Web, Registrant.Anybody, Seconds(0));
+        var outdated = Web.Checks[0] with { Status = CheckStatus.Passing, Ttl = Seconds(99) };
+        var entries = new NodeEntries("", "", new([], []), [Web.Service!], [new(outdated, Revision: 1)]);
+
+        Assert.Equal(CheckStatus.Critical, Assert.Single(FindResults(state, entries)).Status);
+    }
+
+    private static IEnumerable<CheckState> FindResults(HostState state, NodeEntries entries) =>
+        new CatalogDifference("app", state, entries).FindResults(includesOutputs: true);
 
     private static TimeSpan Seconds(int seconds) => TimeSpan.FromSeconds(seconds);
 }
