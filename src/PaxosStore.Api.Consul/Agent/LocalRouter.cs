@@ -1,3 +1,4 @@
+using System.Collections;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using PaxosStore.Api.Consul.Calls;
@@ -13,13 +14,8 @@ namespace PaxosStore.Api.Consul.Agent;
 /// Serves the requests about this host with the endpoints that the servers use for a client without an agent. It leaves
 /// all other requests to the proxy, also those with a wrong method or an unclean path, which a server rejects.
 /// </summary>
-internal sealed class LocalRouter(
-    HostEndpoint host,
-    HostStore store,
-    AgentProxy proxy,
-    BodyBudget bodies,
-    ConsulOptions options
-) : IDisposable
+internal sealed class LocalRouter(HostEndpoint host, AgentProxy proxy, BodyBudget bodies, ConsulOptions options)
+    : IDisposable
 {
     private readonly RouteTable _routes = new([
         host,
@@ -39,7 +35,7 @@ internal sealed class LocalRouter(
         try
         {
             await using var body = bodies.CreateBuffer();
-            var call = new LocalCall(http, options, body, store);
+            var call = new LocalCall(http, options, body);
             var isClean = RequestTarget.IsPrintable(call.Path) && RequestTarget.CleanPath(call.Path) == call.Path;
             call.Route = isClean ? _routes.Find(call.Path)?.FirstOrDefault(route => route.Accepts(call)) : null;
             await (call.Route is null ? proxy.ServeAsync(http) : RunAsync(call, call.Route));
@@ -85,7 +81,7 @@ internal sealed class LocalRouter(
     }
 
     /// <summary>A request without an account. The agent's budget for bodies pays for its input.</summary>
-    private sealed class LocalCall(HttpContext http, ConsulOptions options, BodyBudget.Buffer body, HostStore store)
+    private sealed class LocalCall(HttpContext http, ConsulOptions options, BodyBudget.Buffer body)
         : ConsulCall(http, options)
     {
         internal override Func<T, bool> Filter<T>() =>
@@ -97,12 +93,11 @@ internal sealed class LocalRouter(
             return body.BeginDecoding();
         }
 
-        /// <summary>A reply may keep an object for each entry of the host until its client has read it.</summary>
+        /// <summary>A reply keeps the objects of its entries until the client has read it.</summary>
         internal override async Task WriteJsonAsync<T>(T value, int status = StatusCodes.Status200OK)
         {
             var memory = Http.Features.GetRequiredFeature<MemoryHolder>();
-            var host = store.Current;
-            var bytes = (host.Services.Count + host.Checks.Count) * MemoryFactors.AgentListEntryBytes;
+            var bytes = CountEntries(value) * MemoryFactors.AgentListEntryBytes;
             if (!memory.ChargeOrClose(bytes))
             {
                 throw new OperationCanceledException();
@@ -131,5 +126,14 @@ internal sealed class LocalRouter(
             Http.Response.ContentLength = content.Length;
             await Http.Response.Body.WriteAsync(content.Read(), Aborted);
         }
+
+        private static long CountEntries(object? reply) =>
+            reply switch
+            {
+                AgentServiceHealth health => 1 + (health.Checks?.Length ?? 0),
+                AgentServiceHealth[] instances => instances.Sum(CountEntries),
+                ICollection entries => entries.Count,
+                _ => 0,
+            };
     }
 }

@@ -27,6 +27,7 @@ internal sealed class SyncLoop(
 
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan AttemptTimeout = TimeSpan.FromSeconds(4);
+    private static readonly TimeSpan MaxReplyTime = TimeSpan.FromMinutes(5);
     private static readonly TimeSpan RefusalPause = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan OutputInterval = TimeSpan.FromMinutes(5);
 
@@ -38,6 +39,7 @@ internal sealed class SyncLoop(
     private Task _saving = Task.CompletedTask;
     private NodeEntries? _entries;
     private TimeSpan _outputsDueAt;
+    private TimeSpan? _secondSince;
     private bool _isInSync;
     private bool _hasLeft;
 
@@ -126,8 +128,21 @@ internal sealed class SyncLoop(
             _saving = _saving.IsCompleted ? Task.Run(rights.Save, CancellationToken.None) : _saving;
             waiters.SetResult(failure);
             Attempted?.Invoke(failure);
+            StopIfSecond(failure);
             var rest = Interval - (host.Now - start);
             await _wake.WaitAsync(rest > TimeSpan.Zero ? rest : TimeSpan.Zero, stoppingToken);
+        }
+    }
+
+    /// <summary>A forgotten second agent would otherwise take the node at the next restart of the first.</summary>
+    private void StopIfSecond(string? failure)
+    {
+        var isSecond =
+            _entries is null && failure?.Contains(AgentProtocol.HostHasAgent, StringComparison.Ordinal) == true;
+        _secondSince = isSecond ? _secondSince ?? host.Now : null;
+        if (host.Now - _secondSince > AgentLease.Ttl)
+        {
+            throw new IOException(failure);
         }
     }
 
@@ -140,7 +155,7 @@ internal sealed class SyncLoop(
             var hasWork = true;
             for (var exchange = 0; hasWork && exchange < MaxExchanges; exchange++)
             {
-                hasWork = await SyncAsync(timeout.Token);
+                hasWork = await SyncAsync(timeout);
             }
 
             return null;
@@ -165,10 +180,10 @@ internal sealed class SyncLoop(
     }
 
     /// <summary>Returns whether another exchange has something to do.</summary>
-    private async Task<bool> SyncAsync(CancellationToken cancellation)
+    private async Task<bool> SyncAsync(CancellationTokenSource timeout)
     {
         var before = host.Current;
-        var reply = await ExchangeAsync(CreateRequest(before), cancellation);
+        var reply = await ExchangeAsync(CreateRequest(before), timeout);
         var entries = _entries = reply.Entries ?? _entries!;
         rights.Apply(reply);
         var adopts = !host.IsKnown;
@@ -184,18 +199,51 @@ internal sealed class SyncLoop(
             logger.LeaseHeld(options.NodeName);
         }
 
-        var hasRepaired = await RepairAsync(entries, cancellation);
+        var hasRepaired = await RepairAsync(entries, timeout.Token);
         return adopts || hasRepaired || (reply.Entries is not null && FindResults(host.Current).Length > 0);
     }
 
     /// <summary>
-    /// Decodes the reply as it arrives. Any service token can fill the node, and as escaped text those entries would
-    /// take so much memory that a small agent died at every start.
+    /// Waits for a reply as long as the server still renews the lease. If slowness ended the wait, an agent on a thin
+    /// link would ask for the same long reply again and again, and never report a result.
     /// </summary>
-    private async Task<SyncReply> ExchangeAsync(SyncRequest request, CancellationToken cancellation)
+    private async Task<SyncReply> ExchangeAsync(SyncRequest request, CancellationTokenSource timeout)
+    {
+        using var response = await SendAsync(request, timeout.Token);
+        var start = host.Now;
+        var reply = ReadAsync(response, timeout.Token);
+        while (await Task.WhenAny(reply, Task.Delay(Interval, time, timeout.Token)) != reply)
+        {
+            using var renewal = await SendAsync(
+                request with
+                {
+                    Results = [],
+                    Tokens = [],
+                    OnlyRenews = true,
+                },
+                timeout.Token
+            );
+            if (host.Now - start < MaxReplyTime)
+            {
+                timeout.CancelAfter(Interval + AttemptTimeout);
+            }
+        }
+
+        return await reply;
+    }
+
+    private Task<HttpResponseMessage> SendAsync(SyncRequest request, CancellationToken cancellation)
     {
         var body = JsonSerializer.SerializeToUtf8Bytes(request, AgentJson.Default.SyncRequest);
-        using var response = await client.PutAsync(AgentProtocol.SyncPath, body, by: null, cancellation);
+        return client.PutAsync(AgentProtocol.SyncPath, body, by: null, cancellation);
+    }
+
+    /// <summary>
+    /// Decodes a reply as it arrives. Any service token can fill the node, and as escaped text those entries would
+    /// take so much memory that a small agent died at every start.
+    /// </summary>
+    private static async Task<SyncReply> ReadAsync(HttpResponseMessage response, CancellationToken cancellation)
+    {
         await using var json = await response.Content.ReadAsStreamAsync(cancellation);
         return (await JsonSerializer.DeserializeAsync(json, AgentJson.Default.SyncReply, cancellation))!;
     }

@@ -21,6 +21,7 @@ internal static class AgentProtocol
     internal const string RegisterPath = "/v1/internal/agent/register";
     internal const string RightsPath = "/v1/internal/agent/rights";
     internal const string AgentDenied = "Permission denied: the agent needs a token";
+    internal const string HostHasAgent = "is in use by another agent of the same host";
     internal const int MaxOutputLength = 8192;
 
     /// <summary>The number of tokens whose rights an agent keeps.</summary>
@@ -46,13 +47,15 @@ internal sealed record AgentIdentity(string Node, string Address);
 /// callers without credentials.
 /// </param>
 /// <param name="Port">The agent's HTTP port, which tells two agents of one host apart.</param>
+/// <param name="OnlyRenews">Whether the agent wants no entries, because it still receives an earlier reply.</param>
 internal sealed record SyncRequest(
     NodeDescription Node,
     FileManifest? Files,
     string Version,
     CheckState[] Results,
     Dictionary<string, string> Tokens,
-    int Port = 0
+    int Port = 0,
+    bool OnlyRenews = false
 );
 
 /// <summary>Tells an agent what has changed in the store.</summary>

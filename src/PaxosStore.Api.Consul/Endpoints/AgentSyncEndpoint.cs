@@ -102,8 +102,8 @@ internal sealed class AgentSyncEndpoint(
             // Each of two agents on one host would remove the services of the other.
             throw new ConsulException(
                 StatusCodes.Status409Conflict,
-                $"Node name \"{agent.Node}\" is in use by the agent on port {storedManifest.Port} of the same "
-                    + "host: stop it, or choose another name with --node"
+                $"Node name \"{agent.Node}\" {AgentProtocol.HostHasAgent}, on port {storedManifest.Port}: stop that "
+                    + "one, or choose another name with --node"
             );
         }
 
@@ -130,9 +130,14 @@ internal sealed class AgentSyncEndpoint(
                 return;
             }
         }
-        catch (KvException e) when (IsFull(e) && storedLease is not null && storedNode!.Address == node.Address)
+        catch (KvException e) when (IsFull(e) && storedLease is not null)
         {
             // The next sync tries the new fields again. Until then, the host must not lose its locks.
+            if (storedNode!.Address != node.Address)
+            {
+                var moved = storedNode with { Address = node.Address };
+                await store.ExecuteAsync(call, new CatalogRegisterCommand(moved, false, null, [], false, false));
+            }
         }
         catch (KvException e) when (e.Code == KvErrorCode.TooCostly && storedLease is not null)
         {
@@ -212,7 +217,7 @@ internal sealed class AgentSyncEndpoint(
         var version =
             $"{view.Cluster.Incarnation}-{catalog.LastChange(CatalogTopic.Node(node))}-{checks.Count}-"
             + $"{checks.Select(check => check.ModRevision).DefaultIfEmpty().Max()}";
-        if (version == request.Version)
+        if (version == request.Version || request.OnlyRenews)
         {
             return null;
         }
@@ -280,7 +285,7 @@ internal sealed class AgentSyncEndpoint(
             throw ConsulException.BadRequest("Invalid check");
         }
 
-        CheckRegistration.RejectLeaseId(check.Id);
+        CheckRegistration.RejectLeaseId(ConsulNames.CheckLength(check.Id, CheckRegistration.MaxIdLength));
         var json = Encoding.UTF8.GetBytes(check.Definition.IfEmpty("{}"));
         var external = check.Kind == CheckKind.None ? Decode<ExternalCheckDefinition>() : null;
         var stored = external?.ToStored(external.Type) ?? Decode<CheckDefinition>().ToStored();

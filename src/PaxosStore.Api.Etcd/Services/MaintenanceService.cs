@@ -155,6 +155,9 @@ internal sealed class MaintenanceService(
     {
         using var end = streams.Begin(context, StreamNeed.Process);
         await context.Store().Account.Clock.TakeSlowTurnAsync(end.Token);
+
+        // Opening a backup scans all keys. The headers show the client that this member is at work.
+        await context.WriteResponseHeadersAsync([]);
         using var backup = admin.OpenBackup();
         context.Store().RecordBackup();
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(end.Token, backup.Cancelled);

@@ -133,7 +133,12 @@ public sealed class MaintenanceClient
     {
         ArgumentNullException.ThrowIfNull(destination);
         var (member, call) = await _connection
-            .RunAsync("Snapshot", CallKind.Read, StartSnapshotAsync, cancellationToken)
+            .RunAsync(
+                "Snapshot",
+                CallKind.Read,
+                (member, options) => StartSnapshotAsync(member, options, cancellationToken),
+                cancellationToken
+            )
             .ConfigureAwait(false);
         try
         {
@@ -159,13 +164,16 @@ public sealed class MaintenanceClient
 
     private static async Task<(Endpoint, AsyncServerStreamingCall<SnapshotResponse>)> StartSnapshotAsync(
         Endpoint member,
-        CallOptions options
+        CallOptions options,
+        CancellationToken cancellationToken
     )
     {
         var call = member.Maintenance.Snapshot(new SnapshotRequest(), new CallOptions(options.Headers));
         try
         {
-            await call.ResponseStream.ReadAsync(options.CancellationToken).ConfigureAwait(false);
+            // The member answers with its headers, and then scans all keys, which can take longer than the timeout.
+            await call.ResponseHeadersAsync.WaitAsync(options.CancellationToken).ConfigureAwait(false);
+            await call.ResponseStream.ReadAsync(cancellationToken).ConfigureAwait(false);
             return (member, call);
         }
         catch

@@ -69,6 +69,8 @@ public sealed record CatalogRegisterCommand(
 {
     internal const byte Tag = 30;
 
+    private const int MaxAddressLength = 64;
+
     /// <inheritdoc/>
     public override bool AddsData() => true;
 
@@ -91,13 +93,28 @@ public sealed record CatalogRegisterCommand(
     }
 
     /// <summary>
-    /// An agent that returns with another address replaces only an index key. Without the reserve, it would never renew
-    /// its lease in a full catalog, and no program of its host would get a session.
+    /// An agent that returns with another address must get its lease even in a full store. Otherwise no program of its
+    /// host would get a session. An address is short, so such changes add only a few bytes to each agent's node.
     /// </summary>
-    internal override bool IsShortLived(KvState state) =>
-        Service is null && Checks is [var check] && check.IsAgentLease()
-            ? state.Store.FindCreated().All(key => key.Key[1] is not (CatalogKeys.Nodes or CatalogKeys.Checks))
-            : base.IsShortLived(state);
+    internal override bool UsesLeaseSpace(KvState state)
+    {
+        if (Service is not null || !Checks.IsEmpty || Node.Address.Length > MaxAddressLength)
+        {
+            return false;
+        }
+
+        var edit = new CatalogEdit(state.Store.Reader, state.Auth.Apis, new WorkBudget());
+        return edit.Check(Node.Name, CatalogCheck.NodeAlive)?.IsAgentLease() == true
+            && edit.Node(Node.Name) is { } stored
+            && Encode(stored with { Address = Node.Address }).SequenceEqual(Encode(Node));
+
+        static byte[] Encode(CatalogNode node)
+        {
+            var writer = new ByteWriter(256);
+            node.Write(writer);
+            return writer.ToArray();
+        }
+    }
 
     internal override bool IsAllowed(CatalogRights rights)
     {

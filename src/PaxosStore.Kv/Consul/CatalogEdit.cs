@@ -44,7 +44,7 @@ internal sealed class CatalogEdit
     public CatalogEdit(KvView view)
         : this(view.Reader, view.Auth.Apis, new WorkBudget()) { }
 
-    private CatalogEdit(MvccReader reader, ApiSettings apis, WorkBudget budget)
+    public CatalogEdit(MvccReader reader, ApiSettings apis, WorkBudget budget)
     {
         _budget = budget;
         _reader = reader;

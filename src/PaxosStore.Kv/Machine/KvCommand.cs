@@ -91,7 +91,8 @@ public abstract record KvCommand
         state.Store.FindCreated().All(key => state.Store.Leases.IsShort(key.Lease));
 
     /// <summary>
-    /// Returns whether the command would open one of the first leases or sessions of an application with a quota.
+    /// Returns whether the command would open one of the first leases or sessions of an application with a quota, or
+    /// is a precondition of that.
     /// </summary>
     internal virtual bool UsesLeaseSpace(KvState state) => false;
 

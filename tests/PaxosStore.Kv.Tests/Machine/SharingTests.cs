@@ -370,20 +370,19 @@ public sealed class SharingTests
     }
 
     [Fact]
-    public void A_full_catalog_takes_the_new_address_of_an_agent_but_no_new_agent()
+    public void A_store_without_a_reserve_takes_the_new_address_of_an_agent_but_no_other_field()
     {
-        Accept(RegisterAgent("app", "10.0.0.1"));
-        FillCatalog();
+        var register = ExtremeCommandTests.RegisterNode;
+        var lease = new CatalogCheck("a", CatalogCheck.NodeAlive, "") { Ttl = TimeSpan.FromSeconds(12) };
+        Accept(register with { Checks = [lease] }, new LeaseGrantCommand(1, 60));
+        Fill();
+        _store.RunUntilRefused(i => Put($"lock/{i}", 7_000, lease: 1));
+        _store.RunUntilRefused(i => Put($"k{i}", 0, lease: 1));
 
-        Accept(RegisterAgent("app", "10.0.0.20"));
-        Assert.Equal(ShareExceeded, _store.Try(RegisterAgent("new", "10.0.0.3")));
+        Accept(register with { Node = register.Node with { Address = "10.0.0.20" } });
 
-        static KvCommand RegisterAgent(string name, string address) =>
-            ExtremeCommandTests.RegisterNode with
-            {
-                Node = ExtremeCommandTests.RegisterNode.Node with { Name = name, Address = address },
-                Checks = [new CatalogCheck(name, CatalogCheck.NodeAlive, "") { Ttl = TimeSpan.FromSeconds(12) }],
-            };
+        var other = register.Node with { Address = "10.0.0.30", Id = "id" };
+        Assert.Equal(NoSpace, _store.Try(register with { Node = other }));
     }
 
     [Theory]

@@ -18,13 +18,17 @@ namespace PaxosStore.Node.Disk.Values;
 /// </remarks>
 internal sealed class ValueCollection
 {
+    // Each value that moves takes some hundred bytes of memory, and no key is packed until the moves have ended. A
+    // collection of all values in a full store, beside a client that overwrites them, would exhaust the heap.
+    private const int HeapBytesPerMove = 4 << 10;
+
     private readonly ValueFiles _files;
     private readonly MemoryAccount _memory;
     private readonly KvView _view;
     private readonly List<ValueFile> _candidates;
     private readonly List<KvPin> _otherPins;
     private readonly IEnumerable<LargeValue> _awaitingHistory;
-    private readonly Dictionary<int, long> _liveBytes = [];
+    private readonly Dictionary<int, (long Bytes, long Count)> _live = [];
 
     /// <summary>Begins a collection. Call it on the thread that applies the log, right after the pin.</summary>
     /// <param name="files">The files.</param>
@@ -64,8 +68,8 @@ internal sealed class ValueCollection
     public List<ValuePin> Replies { get; private set; } = [];
 
     /// <summary>
-    /// Whether the collection has made progress, but lacked the space to copy all that is due: the repaired values, and
-    /// the sparse files of a thorough one.
+    /// Whether the collection has made progress, but lacked the space or the memory to copy all that is due: the
+    /// repaired values, and the sparse files of a thorough one.
     /// </summary>
     public bool HasMoreToCopy =>
         CopiedBytes > 0 && SelectSparse().Any(file => file.Damage is null ? IsThorough : !_files.AwaitsRepair(file));
@@ -76,7 +80,8 @@ internal sealed class ValueCollection
         foreach (var value in _candidates.Count > 0 ? StoredValues.Of(_view) : [])
         {
             var number = ValueFile.NumberOf(value.Location);
-            _liveBytes[number] = _liveBytes.GetValueOrDefault(number) + value.Length;
+            var (bytes, count) = _live.GetValueOrDefault(number);
+            _live[number] = (bytes + value.Length, count + 1);
         }
 
         RetireUnused();
@@ -91,13 +96,15 @@ internal sealed class ValueCollection
     public void Copy(long maxBytes, CancellationToken cancellation)
     {
         var sparse = new HashSet<int>();
-        foreach (var file in SelectSparse())
+        var movesLeft = _memory.LimitBytes / HeapBytesPerMove;
+        foreach (var file in SelectSparse().TakeWhile(_ => movesLeft >= 0))
         {
             // Versions can share a value, which is copied only once.
             var bytes = Math.Min(LiveBytes(file), file.Bytes);
             if (bytes <= maxBytes)
             {
                 maxBytes -= bytes;
+                movesLeft -= _live[file.Number].Count;
                 sparse.Add(file.Number);
             }
             else if (IsErased(file) || file.Damage is not null)
@@ -130,7 +137,7 @@ internal sealed class ValueCollection
             appender.Discard();
         }
 
-        _liveBytes.Clear();
+        _live.Clear();
         Mark();
     }
 
@@ -166,7 +173,7 @@ internal sealed class ValueCollection
         return moves;
     }
 
-    private long LiveBytes(ValueFile file) => _liveBytes.GetValueOrDefault(file.Number);
+    private long LiveBytes(ValueFile file) => _live.GetValueOrDefault(file.Number).Bytes;
 
     private long GarbageBytes(ValueFile file) => Math.Max(0, file.Bytes - LiveBytes(file));
 

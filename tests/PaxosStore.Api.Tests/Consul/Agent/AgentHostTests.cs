@@ -135,6 +135,19 @@ public sealed class AgentHostTests : AgentTestBase
     }
 
     [Fact]
+    public async Task An_agent_learns_its_node_over_a_link_that_needs_longer_than_a_sync_may_take()
+    {
+        var tag = new string('t', 300_000);
+        await (await StartAgentAsync()).OkAsync(Register + $$"""{"Name":"web","Tags":["{{tag}}"]}""");
+        await StopAgentAsync();
+        using var link = new FaultyLink(Host.Address) { BytesPerSecond = 50_000 };
+
+        var agent = await StartAgentAsync(servers: [link.Url], keepsData: false);
+
+        await agent.OkAsync("GET agent/service/web");
+    }
+
+    [Fact]
     public async Task An_agent_that_remembers_nothing_keeps_the_overridden_tags_of_a_file()
     {
         const string Primary = """{"Service":"db","Tags":["primary"],"EnableTagOverride":true}""";

@@ -164,6 +164,21 @@ public sealed class SnapshotKeeperTests : ISnapshotHost, IDisposable
     }
 
     [Fact]
+    public void An_erasure_moves_more_values_than_the_memory_allows_in_several_rounds()
+    {
+        Put(40);
+        Apply(new EraseHistoryCommand());
+        _state.Memory.LimitBytes = 4 << 10;
+        var erased = _values.All.ToList();
+
+        Snapshot();
+        Assert.Contains(erased, file => !file.IsRetired);
+
+        erased.ForEach(_ => Run());
+        Assert.All(_values.All, file => Assert.Equal(Slot, file.ErasedAtSlot));
+    }
+
+    [Fact]
     public void An_erasure_that_has_no_space_for_its_copies_is_reported_and_waits_for_the_space()
     {
         Put(8);
