@@ -1,5 +1,7 @@
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Kv;
 
@@ -11,6 +13,17 @@ namespace PaxosStore.Kv;
 public sealed record QuotaSetCommand(PrefixQuota Quota) : KvCommand
 {
     internal const byte Tag = 65;
+
+    /// <summary>Returns the smallest rest whose shares hold Consul's catalog and ZooKeeper's sessions.</summary>
+    /// <remarks>
+    /// The shares shrink with the rest. A new quota could otherwise put the catalog beyond its share, and no program
+    /// would get a session for its next election. Leases need no such care, because each caller gets its first ones.
+    /// </remarks>
+    public static Footprint GetRestForShares(KvView view)
+    {
+        ArgumentNullException.ThrowIfNull(view);
+        return GetRestForShares(view.CatalogBytes, view.Reader);
+    }
 
     internal static QuotaSetCommand Read(ref ByteReader reader) => new(PrefixQuota.Read(ref reader));
 
@@ -33,13 +46,24 @@ public sealed record QuotaSetCommand(PrefixQuota Quota) : KvCommand
         }
 
         var counters = state.Store.Measure(table, state.Budget);
-        if (!state.Quota.HasSpaceFor(counters))
+        if (!state.Quota.HasSpaceFor(counters, GetRestForShares(state.Store.CatalogBytes, state.Store.Reader)))
         {
             return new RefusedResult(KvErrorCode.QuotaDoesNotFit);
         }
 
         state.Store.Prefixes = counters;
         return new DoneResult();
+    }
+
+    private static Footprint GetRestForShares(long catalogBytes, MvccReader keys)
+    {
+        var sessionBytes = ZnodeConnectCommand.MeasureSessions(keys);
+        return Footprint.InMemory(
+            Math.Max(
+                catalogBytes > Costs.MinCatalogBytes ? catalogBytes * Costs.CatalogShareDivisor : 0,
+                sessionBytes > Costs.MinCacheBytes ? sessionBytes * Costs.PartDivisor : 0
+            )
+        );
     }
 }
 

@@ -96,6 +96,22 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
+    [Trait("Suite", "Long")]
+    public async Task A_save_waits_for_a_member_that_scans_its_keys_for_longer_than_the_timeout()
+    {
+        var file = _folder.At("backup");
+        (await Run.Async(_api, "snapshot", "save", file)).AssertSuccess();
+        var bytes = await File.ReadAllBytesAsync(file);
+        _api.Store.Backup = () =>
+        {
+            Thread.Sleep(TimeSpan.FromSeconds(5));
+            return new PlainBackup(bytes);
+        };
+
+        (await Run.Async(_api, "snapshot", "save", file, "--timeout=4")).AssertSuccess();
+    }
+
+    [Fact]
     public async Task A_save_replaces_no_file_but_a_backup()
     {
         var key = _folder.At("backup.key");

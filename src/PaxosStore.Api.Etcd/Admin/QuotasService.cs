@@ -36,7 +36,7 @@ internal sealed class QuotasService(IKvStore store) : Quotas.QuotasBase
 
     private static string ExplainMisfit(Footprint limit, KvView view)
     {
-        var (division, shares) = (view.Division, view.RestForShares);
+        var (division, shares) = (view.Division, QuotaSetCommand.GetRestForShares(view));
         var data = Footprint.Max(division.RestUsed, division.MinRest);
         var kept = Footprint.Max(data, shares);
         var reason = kept == data ? "" : ", for the shares of Consul's catalog and ZooKeeper's sessions";

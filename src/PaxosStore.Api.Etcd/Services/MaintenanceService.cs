@@ -156,8 +156,13 @@ internal sealed class MaintenanceService(
         using var end = streams.Begin(context, StreamNeed.Process);
         await context.Store().Account.Clock.TakeSlowTurnAsync(end.Token);
 
-        // Opening a backup scans all keys. The headers show the client that this member is at work.
-        await context.WriteResponseHeadersAsync([]);
+        // Opening a backup scans all keys, and the headers show the client that this member is at work. A client of
+        // JSON learns a refusal from the status, so its headers must wait.
+        if (context is not HttpCallContext)
+        {
+            await context.WriteResponseHeadersAsync([]);
+        }
+
         using var backup = admin.OpenBackup();
         context.Store().RecordBackup();
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(end.Token, backup.Cancelled);

@@ -125,9 +125,6 @@ public sealed class KvView
     /// <summary>The space of the quotas, and that of all other data.</summary>
     public StoreDivision Division { get; }
 
-    /// <summary>The rest that Consul's catalog and ZooKeeper's sessions need to stay within their shares.</summary>
-    public Footprint RestForShares => Quota.GetRestForShares(CatalogBytes, _reader);
-
     /// <summary>Whether the store's limits have become too small for its quotas, which then reserve nothing.</summary>
     public bool IsOvercommitted { get; }
 

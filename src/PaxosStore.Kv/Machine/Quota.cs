@@ -1,7 +1,6 @@
 using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Kv.Machine;
 
@@ -185,29 +184,15 @@ internal readonly struct Quota(KvState state)
     /// The quotas must leave the rest its minimum, and the space that they newly hold free must be free. A quota on a
     /// prefix that already exceeds it holds nothing free, so an operator can stop an application that fills the store.
     /// </remarks>
-    public bool HasSpaceFor(PrefixCounters next)
+    /// <param name="next">The other quotas, with their usage.</param>
+    /// <param name="restForShares">The rest that the shares in use need.</param>
+    public bool HasSpaceFor(PrefixCounters next, Footprint restForShares)
     {
         var (present, after) = (state.Store.Prefixes, StoreDivision.Of(Limit, Live, next));
         var heldFree = next.Quotas.Sum - next.Covered - (present.Quotas.Sum - present.Covered);
-        var minRest = Footprint.Max(after.MinRest, GetRestForShares(state.Store.CatalogBytes, state.Store.Reader));
+        var minRest = Footprint.Max(after.MinRest, restForShares);
         return (after.Reserved - Division.Reserved).Fits(Limit - after.Reserved - minRest)
             && heldFree.Fits(Limit - after.Reserved - after.RestUsed);
-    }
-
-    /// <summary>Returns the smallest rest whose shares hold Consul's catalog and ZooKeeper's sessions.</summary>
-    /// <remarks>
-    /// The shares shrink with the rest. A new quota could otherwise put the catalog beyond its share, and no program
-    /// would get a session for its next election. Leases need no such care, because each caller gets its first ones.
-    /// </remarks>
-    public static Footprint GetRestForShares(long catalogBytes, MvccReader keys)
-    {
-        var sessionBytes = ZnodeConnectCommand.MeasureSessions(keys);
-        return Footprint.InMemory(
-            Math.Max(
-                catalogBytes > Costs.MinCatalogBytes ? catalogBytes * Costs.CatalogShareDivisor : 0,
-                sessionBytes > Costs.MinCacheBytes ? sessionBytes * Costs.PartDivisor : 0
-            )
-        );
     }
 
     /// <summary>Returns the reason to roll back a command that has just run, if there is one.</summary>
