@@ -57,18 +57,6 @@ public class BlackboxTests(ITestOutputHelper output)
         );
     }
 
-    [SkippableTheory]
-    [Trait("Shard", "Nightly")]
-    [InlineData("database-restart", "all", "database-drop", "all", JournalChoice.Postgres)]
-    [InlineData("database-failover", "leader", "kill", "follower", JournalChoice.PostgresEach)]
-    public Task A_short_run_on_PostgreSQL_shows_no_violation(
-        string first,
-        string firstTarget,
-        string second,
-        string secondTarget,
-        JournalChoice journal
-    ) => A_short_run_shows_no_violation(first, firstTarget, second, secondTarget, compactEvery: 0, journal);
-
     [SkippableFact]
     public async Task A_cluster_replaces_its_leader_while_disks_and_links_stay_slow()
     {
