@@ -327,6 +327,8 @@ chmod 755 "$work"
 touch "$work/hosts"
 mount --bind "$work/hosts" /etc/hosts
 mount -t tmpfs tmpfs /run
+# That has hidden the home directory of the sandbox, which "dotnet tool" needs.
+mkdir -p "$HOME"
 publish_names
 ip link set lo up
 ip link add br0 type bridge
