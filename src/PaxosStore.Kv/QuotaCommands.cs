@@ -45,8 +45,11 @@ public sealed record QuotaSetCommand(PrefixQuota Quota) : KvCommand
             return new RefusedResult(KvErrorCode.QuotaOverlaps);
         }
 
+        // A small quota hardly shrinks the shares. A full catalog must not keep an operator from stopping a prefix.
+        var isSmall = Quota.Limit.MemoryBytes <= StoreDivision.LeaseSpaceBytes;
+        var shares = isSmall ? default : GetRestForShares(state.Store.CatalogBytes, state.Store.Reader);
         var counters = state.Store.Measure(table, state.Budget);
-        if (!state.Quota.HasSpaceFor(counters, GetRestForShares(state.Store.CatalogBytes, state.Store.Reader)))
+        if (!state.Quota.HasSpaceFor(counters, shares))
         {
             return new RefusedResult(KvErrorCode.QuotaDoesNotFit);
         }

@@ -1,5 +1,6 @@
 using System.Data.Common;
 using Microsoft.Data.Sqlite;
+using SQLitePCL;
 
 namespace PaxosStore.Sql;
 
@@ -71,6 +72,26 @@ internal static class SqliteFile
         {
             // The file keeps the mode that it has.
         }
+    }
+
+    /// <summary>Returns whether the index of the log is missing, although a connection has the database open.</summary>
+    /// <remarks>
+    /// The index holds the writers' locks. If a cleanup job deletes it, a new connection creates a second one, and two
+    /// writers then overwrite each other's commits. So all connections must close before the first opens again.
+    /// </remarks>
+    public static bool HasDeletedIndex(string connectionString)
+    {
+        var path = PathOf(connectionString);
+        if (!File.Exists(path) || File.Exists($"{path}-shm"))
+        {
+            return false;
+        }
+
+        // An exclusive connection creates no index. The driver would repeat the attempt while it holds a shared lock,
+        // and two members would then wait for each other.
+        using var probe = new SqliteConnection(WithoutPool(connectionString));
+        probe.Open();
+        return raw.sqlite3_exec(probe.Handle, "PRAGMA locking_mode = EXCLUSIVE; PRAGMA schema_version") == Busy;
     }
 
     /// <summary>Applies <see cref="Settings"/> to an open connection.</summary>

@@ -17,6 +17,8 @@ internal sealed class SqliteSession(string connectionString, string table) : IWr
 
     private string LogPath => $"{Connection.DataSource}-wal";
 
+    private string IndexPath => $"{Connection.DataSource}-shm";
+
     public Task LockAsync(string persistenceId)
     {
         var path = $"{SqliteFile.PathOf(connectionString)}-{persistenceId}.lock";
@@ -27,7 +29,13 @@ internal sealed class SqliteSession(string connectionString, string table) : IWr
             _lock = TakeLock(path);
         }
 
-        return Task.CompletedTask;
+        return SqliteFile.HasDeletedIndex(connectionString)
+            ? throw new SessionException(
+                $"another connection still uses the deleted file {SqliteFile.PathOf(connectionString)}-shm; close "
+                    + "the other programs that have this database open",
+                mayPass: true
+            )
+            : Task.CompletedTask;
     }
 
     public async Task OpenAsync()
@@ -46,9 +54,9 @@ internal sealed class SqliteSession(string connectionString, string table) : IWr
             .ExecuteAsync($"{SqliteFile.Settings}; PRAGMA journal_mode = WAL; PRAGMA wal_checkpoint(TRUNCATE)")
             .ConfigureAwait(false);
 
-        // The first read creates the log's file.
+        // The first read creates the log and its index.
         await HasTableAsync().ConfigureAwait(false);
-        string[] paths = [_connection.DataSource, LogPath];
+        string[] paths = [_connection.DataSource, LogPath, IndexPath];
         _files = [.. paths.Where(File.Exists).Select(path => (path, FileStatus.Of(path)))];
     }
 
@@ -73,7 +81,7 @@ internal sealed class SqliteSession(string connectionString, string table) : IWr
             // The log belongs to the former file. SQLite would apply it to a backup that has taken that file's place.
             // The last rows would then hide the loss, in a file that no start can read.
             File.Delete(LogPath);
-            File.Delete($"{Connection.DataSource}-shm");
+            File.Delete(IndexPath);
         }
 
         throw new SessionException($"{lost} has been deleted or replaced", mayPass: true);

@@ -265,7 +265,8 @@ internal sealed class SyncLoop(
             _isInSync ? _entries!.Version : "",
             FindResults(state),
             rights.GetVersions(),
-            options.HttpEndPoint.Port
+            options.HttpEndPoint.Port,
+            _entries?.Files.Port
         );
     }
 

@@ -47,6 +47,10 @@ internal sealed record AgentIdentity(string Node, string Address);
 /// callers without credentials.
 /// </param>
 /// <param name="Port">The agent's HTTP port, which tells two agents of one host apart.</param>
+/// <param name="SeenPort">
+/// The stored port in the agent's last reply. A full store keeps the port of the agent's predecessor, and the agent
+/// must not take its own renewals for those of that one.
+/// </param>
 /// <param name="OnlyRenews">Whether the agent wants no entries, because it still receives an earlier reply.</param>
 internal sealed record SyncRequest(
     NodeDescription Node,
@@ -55,6 +59,7 @@ internal sealed record SyncRequest(
     CheckState[] Results,
     Dictionary<string, string> Tokens,
     int Port = 0,
+    int? SeenPort = null,
     bool OnlyRenews = false
 );
 

@@ -97,7 +97,8 @@ internal sealed class AgentSyncEndpoint(
         var storedNode = catalog.Node(agent.Node)?.Record;
         var storedLease = AgentLease.Find(catalog, agent.Node);
         var storedManifest = AgentLease.ReadManifest(storedLease);
-        if (storedManifest.Port != request.Port && IsRunning(storedLease, catalog))
+        var isOfOtherAgent = storedManifest.Port != request.Port && storedManifest.Port != request.SeenPort;
+        if (isOfOtherAgent && IsRunning(storedLease, catalog))
         {
             // Each of two agents on one host would remove the services of the other.
             throw new ConsulException(

@@ -60,8 +60,10 @@ internal sealed class FetchSources(MemberId self, PaxosOptions options)
         var former = peers.IndexOf(_source);
         for (var step = 1; step <= peers.Length; step++)
         {
+            // A peer that failed just after the former source is not silent yet, and would cost a second, longer wait.
+            // So only a recent answer counts. A live peer answers each tick's ping, however slow its link is.
             var peer = peers[(former + step) % peers.Length];
-            if (now - Get(peer).AnsweredAt < options.SilenceLimit && !IsSilent(peer, now))
+            if (now - Get(peer).AnsweredAt < options.ElectionTimeout && !IsSilent(peer, now))
             {
                 Use(peer);
                 return peer;

@@ -154,6 +154,19 @@ public class LearnerCatchUpTests
     }
 
     [Fact]
+    public void A_learner_does_not_turn_to_a_voter_that_fell_silent_just_after_its_source()
+    {
+        var n4 = new MemberId(4);
+        var members = Three.With([.. Three.Members, new(n4, MemberKind.Voter)], change: 0);
+        _learner = new Learner(N1, LogBase.Initial(members), new PaxosOptions());
+        Step(N2, new ChosenUpTo(Leader, new Slot(3)));
+
+        Assert.Equal([(100, N2)], Run(100, 500, N3, n4));
+
+        Assert.Equal([(200 + SilenceLimit, n4)], Run(600, 30_000, n4));
+    }
+
+    [Fact]
     public void A_poll_starts_no_fetch_while_the_values_may_be_on_their_way_from_the_leader()
     {
         Step(N1, new ChosenUpTo(Leader, new Slot(9)));

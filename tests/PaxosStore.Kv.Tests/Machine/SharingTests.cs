@@ -402,6 +402,18 @@ public sealed class SharingTests
         KvCommand Register(int id) => ExtremeCommandTests.RegisterNode with { Checks = [check with { Id = $"{id}" }] };
     }
 
+    [Fact]
+    public void A_small_quota_stops_an_application_although_the_catalog_fills_its_share()
+    {
+        _store.Configure(8 * MiB, Retention.Default);
+        Accept(Put("a/old", 500_000));
+        FillCatalog();
+
+        Accept(Set("a/", 1_000), CreateSession);
+
+        Assert.Equal(QuotaExceeded, _store.Try(Put("a/new", 1)));
+    }
+
     [Theory]
     [InlineData(3_000, 3)]
     [InlineData(0, 35)]

@@ -135,6 +135,23 @@ public sealed class AgentHostTests : AgentTestBase
     }
 
     [Fact]
+    public async Task An_agent_stays_in_sync_although_a_full_store_keeps_its_former_port()
+    {
+        await StartAgentAsync();
+        var options = Options with { HttpEndPoint = new IPEndPoint(IPAddress.Loopback, FreePorts.One()) };
+        await StopAgentAsync();
+        await Host.Store.ExecuteAsync(new AlarmCommand(Raise: true, MemberId: 1, AlarmKind.NoSpace), default);
+        await using var moved = Build(options);
+        await moved.StartAsync();
+        var sync = moved.Services.GetRequiredService<SyncLoop>();
+
+        await Poll.UntilAsync("the agent is in sync", async () => await sync.RequestAsync() is null);
+
+        Assert.Null(await sync.RequestAsync());
+        await moved.StopAsync();
+    }
+
+    [Fact]
     public async Task An_agent_learns_its_node_over_a_link_that_needs_longer_than_a_sync_may_take()
     {
         var tag = new string('t', 300_000);

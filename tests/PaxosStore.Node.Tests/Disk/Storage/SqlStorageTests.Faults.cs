@@ -418,6 +418,26 @@ public sealed partial class SqlStorageTests
         await site.AssertFilledAsync("key/", 20);
     }
 
+    [SkippableFact]
+    [Trait("Suite", "Long")]
+    public async Task A_member_makes_no_new_SQLite_index_while_another_connection_uses_the_deleted_one()
+    {
+        Skip.If(OperatingSystem.IsWindows(), "Windows deletes no open file");
+        await using var site = new Site(await DatabaseAsync(Sqlite));
+        await site.FormAsync("a");
+        await site.Cluster.FillAsync("a", "key/", 20);
+
+        await using (await site.ConfigureAsync("SELECT count(*) FROM journal", "SELECT 1"))
+        {
+            File.Delete(Path.Combine(_path, "any.db-shm"));
+            await site.Cluster.LogsAsync("a", "another connection still uses");
+        }
+
+        await site.Cluster.PutAsync("a", "after", "loss");
+        await site.RestartAsync("a");
+        await site.AssertFilledAsync("key/", 20);
+    }
+
     [Fact]
     [Trait("Suite", "Long")]
     public async Task A_member_writes_its_data_again_if_a_restore_drops_its_SQLite_table()
