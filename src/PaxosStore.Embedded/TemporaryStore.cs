@@ -1,5 +1,3 @@
-using System.Net;
-using System.Net.Sockets;
 using Microsoft.Extensions.Logging.Abstractions;
 using PaxosStore.Client;
 
@@ -10,6 +8,7 @@ public sealed class TemporaryStore : IAsyncDisposable
 {
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("paxosstore-");
     private readonly List<EmbeddedMember> _members = [];
+    private readonly ReservedPorts _ports = new();
     private EmbeddedOptions[] _options = [];
     private PaxosStoreClient? _client;
 
@@ -73,6 +72,7 @@ public sealed class TemporaryStore : IAsyncDisposable
     {
         _client?.Dispose();
         await Task.WhenAll(_members.Select(member => member.DisposeAsync().AsTask())).ConfigureAwait(false);
+        _ports.Dispose();
         if (Directory.Exists(_directory.FullName))
         {
             _directory.Delete(recursive: true);
@@ -82,24 +82,8 @@ public sealed class TemporaryStore : IAsyncDisposable
     private static EmbeddedMember StartMember(EmbeddedOptions options) =>
         new(options, NullLoggerFactory.Instance, meters: null, databases: null, buckets: null);
 
-    // The listeners stay open until all ports are chosen, so that the ports differ.
-    private static string[] FindFreeUrls(int count)
-    {
-        var listeners = Enumerable.Range(0, count).Select(_ => new TcpListener(IPAddress.Loopback, port: 0)).ToList();
-        try
-        {
-            listeners.ForEach(listener => listener.Start());
-            return [.. listeners.Select(listener => $"http://{listener.LocalEndpoint}")];
-        }
-        finally
-        {
-            listeners.ForEach(listener => listener.Dispose());
-        }
-    }
-
     private EmbeddedOptions[] CreateOptions(int count)
     {
-        var urls = FindFreeUrls(2 * count);
         var all = new EmbeddedOptions[count];
         for (var i = 0; i < count; i++)
         {
@@ -108,8 +92,8 @@ public sealed class TemporaryStore : IAsyncDisposable
             {
                 Name = name,
                 DataDirectory = _directory.CreateSubdirectory(name).FullName,
-                ListenPeerUrl = urls[i],
-                ListenClientUrl = urls[count + i],
+                ListenPeerUrl = $"http://127.0.0.1:{_ports.Take()}",
+                ListenClientUrl = $"http://127.0.0.1:{_ports.Take()}",
             };
         }
 

@@ -1,11 +1,10 @@
 using System.Collections.Concurrent;
 using System.Diagnostics.CodeAnalysis;
-using System.Net;
-using System.Net.Sockets;
 using Akka.Actor;
 using Akka.Cluster;
 using Microsoft.Extensions.Hosting;
 using PaxosStore.Client;
+using PaxosStore.Embedded;
 
 namespace PaxosStore.TestKit;
 
@@ -16,7 +15,7 @@ namespace PaxosStore.TestKit;
 [SuppressMessage("Design", "CA1001", Justification = "RunAsync ends the network and the store.")]
 public abstract class ApplicationSpec : MultiNodeSpec
 {
-    private static readonly ConcurrentDictionary<int, bool> UsedPorts = new();
+    private static readonly ReservedPorts Ports = new();
 
     private readonly ConcurrentDictionary<RoleName, ApplicationNode> _nodes = new();
     private readonly ConcurrentDictionary<RoleName, TaskCompletionSource<Exception>> _expectedDeaths = new();
@@ -76,19 +75,7 @@ public abstract class ApplicationSpec : MultiNodeSpec
     }
 
     /// <summary>Returns a free port on 127.0.0.1, for example for Akka.Management.</summary>
-    protected static int FindFreePort()
-    {
-        while (true)
-        {
-            using var listener = new TcpListener(IPAddress.Loopback, port: 0);
-            listener.Start();
-            var port = ((IPEndPoint)listener.LocalEndpoint).Port;
-            if (UsedPorts.TryAdd(port, true))
-            {
-                return port;
-            }
-        }
-    }
+    protected static int FindFreePort() => Ports.Take();
 
     /// <summary>
     /// Adds the application to a node's host, with <c>AddAkka</c>. It runs before each start of each node. The kit then

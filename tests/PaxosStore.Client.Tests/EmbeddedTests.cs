@@ -1,3 +1,5 @@
+using System.Net;
+using System.Net.Sockets;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
@@ -140,11 +142,7 @@ public sealed class EmbeddedTests : IDisposable
     [Trait("Suite", "Long")]
     public async Task A_temporary_store_of_three_serves_while_a_majority_runs()
     {
-        await using var store = await TemporaryStore.StartAsync(members: 3, options =>
-        {
-            options.ListenPeerUrl = FreeUrl();
-            options.ListenClientUrl = FreeUrl();
-        });
+        await using var store = await TemporaryStore.StartAsync(members: 3);
         await using var held = await store.Client.LockAsync("lock", new LeaseOptions { TimeToLive = Limit });
 
         await store.StopMemberAsync(0);
@@ -155,6 +153,27 @@ public sealed class EmbeddedTests : IDisposable
 
         using var restarted = new PaxosStoreClient(store.Endpoints[0]);
         Assert.Equal("two members", await restarted.GetStringAsync(held.Key));
+    }
+
+    [SkippableFact]
+    public async Task No_other_listener_gets_the_port_of_a_stopped_member_of_a_temporary_store()
+    {
+        Skip.IfNot(OperatingSystem.IsLinux(), "only Linux can reserve a port");
+        await using var store = await TemporaryStore.StartAsync();
+        await store.StopMemberAsync(0);
+        var port = new Uri(store.Endpoint).Port;
+
+        // Linux chooses among 7,000 ports.
+        Assert.DoesNotContain(port, Enumerable.Range(0, 50_000).Select(_ => BindAnyPort()));
+
+        await store.RestartMemberAsync(0);
+
+        static int BindAnyPort()
+        {
+            using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+            socket.Bind(new IPEndPoint(IPAddress.Loopback, port: 0));
+            return ((IPEndPoint)socket.LocalEndPoint!).Port;
+        }
     }
 
     [Fact]
