@@ -109,6 +109,7 @@ internal sealed class NodeHost
             .ConfigureLoggers(loggers => loggers.ClearLoggers().AddLoggerFactory())
             .AddHocon(CreateHocon(), HoconAddMode.Prepend);
         _system = Services.GetRequiredService<ActorSystem>();
+        Node.Log.WatchGuardian(_system);
     }
 
     /// <summary>Joins the cluster, if the application has one, and starts the hosted services.</summary>

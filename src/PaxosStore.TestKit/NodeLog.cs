@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
+using Akka.Actor;
 using Microsoft.Extensions.Logging;
 
 namespace PaxosStore.TestKit;
@@ -8,9 +9,6 @@ namespace PaxosStore.TestKit;
 internal sealed class NodeLog : ILoggerProvider, ILogger
 {
     private const int MaxLines = 40;
-
-    // Akka logs this when an exception has escalated through all supervisors, and then ends the ActorSystem.
-    private const string GuardianFailed = "Guardian failed";
 
     // An application that catches an exception, logs it and ends its host does all that within this time.
     private static readonly TimeSpan MaxCauseAge = TimeSpan.FromSeconds(5);
@@ -53,12 +51,11 @@ internal sealed class NodeLog : ILoggerProvider, ILogger
         {
             _criticalError = _error;
         }
-
-        if (message.Contains(GuardianFailed, StringComparison.Ordinal))
-        {
-            _escalatedError = exception;
-        }
     }
+
+    /// <summary>Notes the exception that escalates through all supervisors of a system, which then ends.</summary>
+    public void WatchGuardian(ActorSystem system) =>
+        system.EventStream.Subscribe(new GuardianWatch(this, (ExtendedActorSystem)system), typeof(Akka.Event.Error));
 
     public void Add(string text)
     {
@@ -95,6 +92,23 @@ internal sealed class NodeLog : ILoggerProvider, ILogger
 
     private static bool IsOfRemoting(Exception exception) =>
         exception.GetType().Assembly == typeof(Akka.Remote.RemoteSettings).Assembly;
+
+    /// <summary>Runs on the logging thread. Akka's logger is an actor, which can stop before it reads.</summary>
+    private sealed class GuardianWatch(NodeLog log, ExtendedActorSystem system) : MinimalActorRef
+    {
+        public override ActorPath Path { get; } = system.Provider.TempPath();
+
+        public override IActorRefProvider Provider => system.Provider;
+
+        protected override void TellInternal(object message, IActorRef sender)
+        {
+            var error = (Akka.Event.Error)message;
+            if ($"{error.Message}".Contains("Guardian failed", StringComparison.Ordinal))
+            {
+                log._escalatedError = error.Cause;
+            }
+        }
+    }
 
     private sealed record LoggedError(Exception Exception, long Timestamp)
     {
