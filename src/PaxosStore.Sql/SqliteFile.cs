@@ -81,16 +81,21 @@ internal static class SqliteFile
     /// </remarks>
     public static bool HasDeletedIndex(string connectionString)
     {
-        var path = PathOf(connectionString);
-        if (!File.Exists(path) || File.Exists($"{path}-shm"))
+        if (!File.Exists(PathOf(connectionString)))
+        {
+            return false;
+        }
+
+        // The index lies beside the target of a symbolic link, and only an open connection has that path.
+        using var probe = new SqliteConnection(WithoutPool(connectionString));
+        probe.Open();
+        if (File.Exists($"{probe.DataSource}-shm"))
         {
             return false;
         }
 
         // An exclusive connection creates no index. The driver would repeat the attempt while it holds a shared lock,
         // and two members would then wait for each other.
-        using var probe = new SqliteConnection(WithoutPool(connectionString));
-        probe.Open();
         return raw.sqlite3_exec(probe.Handle, "PRAGMA locking_mode = EXCLUSIVE; PRAGMA schema_version") == Busy;
     }
 

@@ -31,8 +31,8 @@ internal sealed class SqliteSession(string connectionString, string table) : IWr
 
         return SqliteFile.HasDeletedIndex(connectionString)
             ? throw new SessionException(
-                $"another connection still uses the deleted file {SqliteFile.PathOf(connectionString)}-shm; close "
-                    + "the other programs that have this database open",
+                $"another connection still uses the deleted -shm file of {SqliteFile.PathOf(connectionString)}; "
+                    + "close the other programs that have this database open",
                 mayPass: true
             )
             : Task.CompletedTask;

@@ -438,6 +438,21 @@ public sealed partial class SqlStorageTests
         await site.AssertFilledAsync("key/", 20);
     }
 
+    [SkippableFact]
+    [Trait("Suite", "Long")]
+    public async Task Members_share_a_SQLite_file_whose_index_lies_behind_a_symbolic_link()
+    {
+        Skip.If(OperatingSystem.IsWindows(), "a link needs a privilege on Windows");
+        await using var site = new Site(await DatabaseAsync(Sqlite));
+        var (link, target) = (Path.Combine(_path, "any.db"), Path.Combine(_path, "target.db"));
+        await File.WriteAllBytesAsync(target, []);
+        File.CreateSymbolicLink(link, target);
+
+        await site.FormAsync(Three);
+
+        await site.Cluster.PutAsync("a", "behind", "link");
+    }
+
     [Fact]
     [Trait("Suite", "Long")]
     public async Task A_member_writes_its_data_again_if_a_restore_drops_its_SQLite_table()
