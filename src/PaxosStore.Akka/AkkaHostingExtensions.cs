@@ -15,6 +15,13 @@ namespace PaxosStore.AkkaNet;
 /// <summary>Adds PaxosStore to an ActorSystem that Akka.Hosting configures.</summary>
 public static class AkkaHostingExtensions
 {
+    // With passive connections, Akka.Remote can lose one direction of a link for good (akka/akka-core#24393):
+    // 1. A node restarts, and it and a seed node connect to each other at the same time.
+    // 2. The seed node closes its own connection, and writes on the one that the node has opened.
+    // 3. The node gets the handshake of the closed connection last, and from then on reads only from that one.
+    // Both keep the open connection alive, so the node never hears the answer to its request to join.
+    private const string NoPassiveConnections = "akka.remote.use-passive-connections = off";
+
     private static readonly TimeSpan MinDuration = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan MaxDuration = TimeSpan.FromDays(1);
 
@@ -73,6 +80,10 @@ public static class AkkaHostingExtensions
     /// <param name="stableAfter">
     /// How long a node may be unreachable before it is downed. The default is 10 seconds, the minimum 3.
     /// </param>
+    /// <remarks>
+    /// Also turns <c>akka.remote.use-passive-connections</c> off, unless the application sets it. With passive
+    /// connections, a node that restarts may never join again.
+    /// </remarks>
     public static AkkaConfigurationBuilder WithPaxosDowning(
         this AkkaConfigurationBuilder builder,
         TimeSpan? stableAfter = null
@@ -85,7 +96,10 @@ public static class AkkaHostingExtensions
 
         SetIfNotNull(builder, "akka.cluster.downing-provider-class", PaxosDowningProvider.ClassName);
         SetIfNotNull(builder, $"{DowningSettings.ConfigPath}.stable-after", ToHoconDuration(stableAfter));
-        return builder.WithPaxosStore().WithActors((system, _) => ThrowIfDowningIsReplaced(system));
+        return builder
+            .AddHocon(NoPassiveConnections, HoconAddMode.Append)
+            .WithPaxosStore()
+            .WithActors((system, _) => ThrowIfDowningIsReplaced(system));
     }
 
     /// <summary>Sets the timing of all leases that use <see cref="PaxosLeaseOption"/>.</summary>

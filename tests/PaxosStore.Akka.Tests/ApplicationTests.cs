@@ -1,3 +1,4 @@
+using System.Net.Sockets;
 using System.Text;
 using Akka.Cluster.Hosting;
 using Akka.Cluster.Hosting.SBR;
@@ -9,6 +10,8 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using PaxosStore.AkkaNet.Messages;
 using PaxosStore.AkkaNet.Tests.Support;
+using PaxosStore.Testing;
+using PaxosStore.Testing.Processes;
 using AkkaCluster = Akka.Cluster.Cluster;
 
 namespace PaxosStore.AkkaNet.Tests;
@@ -78,6 +81,78 @@ public sealed class ApplicationTests : StoreTestKit
             StartHostAsync(akka => akka.WithPaxosDowning().WithRemoting("127.0.0.1", 0).WithClustering(options), Link)
         );
         Assert.Contains("SplitBrainResolver", error.Message);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task The_downing_provider_leaves_passive_connections_on_if_the_application_asks_for_them(bool isFirst)
+    {
+        const string setting = "akka.remote.use-passive-connections";
+        using var host = await StartHostAsync(
+            akka =>
+            {
+                akka.AddHocon(isFirst ? $"{setting} = on" : "", HoconAddMode.Prepend);
+                akka.WithRemoting("127.0.0.1", 0).WithClustering().WithPaxosDowning();
+                akka.AddHocon(isFirst ? "" : $"{setting} = on", HoconAddMode.Prepend);
+            },
+            Link
+        );
+
+        Assert.True(host.Services.GetRequiredService<ActorSystem>().Settings.Config.GetBoolean(setting));
+        await host.StopAsync();
+    }
+
+    /// <summary>
+    /// The seed node calls a restarted node, and gives that connection up because the node calls it at the same time.
+    /// The handshake of the abandoned connection arrives last.
+    /// </summary>
+    [Fact]
+    [Trait("Suite", "Long")]
+    public async Task A_node_joins_although_the_handshake_of_an_abandoned_connection_arrives_late()
+    {
+        var (port, publicPort) = (FreePorts.One(), FreePorts.One());
+        var handshake = new TaskCompletionSource<byte[]>(TaskCreationOptions.RunContinuationsAsynchronously);
+        using var proxy = new TcpProxy(publicPort, KeepFirstHandshakeAsync);
+        using var seedHost = await StartNodeAsync(akka => akka.WithRemoting("127.0.0.1", 0));
+        using var nodeHost = await StartNodeAsync(akka =>
+            akka.WithRemoting("127.0.0.1", port, "127.0.0.1", publicPort)
+        );
+        var seed = AkkaCluster.Get(seedHost.Services.GetRequiredService<ActorSystem>());
+        var node = AkkaCluster.Get(nodeHost.Services.GetRequiredService<ActorSystem>());
+        await seed.JoinAsync(seed.SelfAddress).WaitAsync(MaxWait);
+
+        seed.System.ActorSelection($"{node.SelfAddress}/user").Tell(new Identify(0));
+        var lateHandshake = await handshake.Task.WaitAsync(MaxWait);
+        await node.System.ActorSelection($"{seed.SelfAddress}/user").ResolveOne(MaxWait);
+        using (var abandoned = new TcpClient("127.0.0.1", port))
+        {
+            await abandoned.GetStream().WriteAsync(lateHandshake);
+            await abandoned.GetStream().ReadExactlyAsync(new byte[1]).AsTask().WaitAsync(MaxWait);
+        }
+
+        await node.JoinSeedNodesAsync([seed.SelfAddress]).WaitAsync(MaxWait);
+        await Task.WhenAll(seedHost.StopAsync(), nodeHost.StopAsync());
+
+        Task<IHost> StartNodeAsync(Func<AkkaConfigurationBuilder, AkkaConfigurationBuilder> addRemoting) =>
+            StartHostAsync(akka => addRemoting(akka).WithClustering().WithPaxosDowning(), Link);
+
+        async Task KeepFirstHandshakeAsync(TcpProxy.Connection connection)
+        {
+            await connection.ConnectAsync("127.0.0.1", port);
+            await connection.RelayAsync(chunkBytes: 4096, maxChunks: 1, ForwardAsync);
+
+            async Task ForwardAsync(TcpProxy.Chunk chunk)
+            {
+                if (handshake.TrySetResult(chunk.Bytes))
+                {
+                    connection.Close(reset: false);
+                    return;
+                }
+
+                await connection.SendAsync(chunk);
+            }
+        }
     }
 
     [Fact]
