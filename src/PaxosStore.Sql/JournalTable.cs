@@ -124,6 +124,29 @@ internal sealed class JournalTable : IJournalTable
     public Task ConfirmAsync(DbConnection connection, string persistenceId) =>
         SetLastTagsAsync(connection, persistenceId, _tags);
 
+    /// <summary>Moves PostgreSQL's sequence past the rows, if it is behind them and the user may change it.</summary>
+    /// <remarks>
+    /// Logical replication copies the rows but not their sequence, and a restore can set the sequence back. Each insert
+    /// would then fail with a duplicate key and use up one number, so the member could not vote for hours. If two
+    /// members move the sequence at once, one more insert may fail, and its next session moves the sequence again.
+    /// </remarks>
+    public async Task AdvanceSequenceAsync(DbConnection connection)
+    {
+        if (!_storage.IsServer)
+        {
+            return;
+        }
+
+        var sql = $"""
+            SELECT setval(name, highest) FROM
+                CAST(pg_get_serial_sequence(@p0, (parse_ident(@p1))[1]) AS regclass) AS name,
+                (SELECT max({_ordering}) AS highest FROM {Name}) AS stored
+            WHERE CASE WHEN has_sequence_privilege(name, 'UPDATE') AND has_sequence_privilege(name, 'SELECT, USAGE')
+                THEN coalesce(pg_sequence_last_value(name), 0) < highest END
+            """;
+        await connection.ExecuteAsync(sql, Name, _ordering).ConfigureAwait(false);
+    }
+
     private static string Quote(string name) => $"\"{name}\"";
 
     /// <summary>A page ends with the row that fills it, so it has at least one.</summary>

@@ -257,6 +257,7 @@ internal sealed class JournalWriter(SqlStorage storage, IWriterSession session, 
         }
 
         await CompareAsync().ConfigureAwait(false);
+        await table.AdvanceSequenceAsync(Connection).ConfigureAwait(false);
         await table.ConfirmAsync(Connection, journal).ConfigureAwait(false);
         session.RequireDurableCommits();
         _isOpen = true;

@@ -186,6 +186,25 @@ public sealed partial class SqlStorageTests
         Assert.Equal("value", await cluster.GetAsync("a", "key"));
     }
 
+    /// <summary>Logical replication copies the rows of a table, but not its sequence.</summary>
+    [SkippableFact]
+    [Trait("Suite", "Long")]
+    public async Task Members_go_on_when_the_sequence_of_their_table_is_behind_its_rows()
+    {
+        await using var site = new Site(await DatabaseAsync(Postgres));
+        await site.FormAsync(Three);
+        await site.ExecuteAsync(
+            "INSERT INTO journal (deleted, persistence_id, sequence_number, created, message) "
+                + "SELECT false, 'neighbour', number, 0, '' FROM generate_series(1, 10000) AS number"
+        );
+
+        await site.ExecuteAsync("SELECT setval(pg_get_serial_sequence('journal', 'ordering'), 1, false)");
+
+        await site.Cluster.FillAsync("a", "key/", 10).WaitAsync(MaxWait);
+        await site.RestartAsync(Three);
+        await site.AssertFilledAsync("key/", 10);
+    }
+
     /// <summary><c>pg_dump</c> holds this lock until it ends.</summary>
     [SkippableFact]
     [Trait("Suite", "Long")]
