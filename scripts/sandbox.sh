@@ -239,7 +239,10 @@ run_outside() {
   # both waits for the end of a pipe that only this script holds, and then cleans up.
   exec {lifeline}> >(exec setsid --fork "$script" --clean-up "$name" "${groups[@]}" >/dev/null)
   trap clean_up EXIT
-  create_groups
+
+  # cgroup v1 refuses a memory limit while a signal is pending, and this shell gets SIGCHLD when the pipe's setsid
+  # ends. A subshell does not get that signal.
+  (create_groups)
 
   # A shell starts a background job without input, and lets it ignore SIGINT and SIGQUIT. The command needs all three.
   (
