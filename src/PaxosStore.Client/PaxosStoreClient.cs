@@ -62,18 +62,13 @@ public sealed class PaxosStoreClient : IPaxosStoreClient, IDisposable
     internal ILogger Logger => _connection.Logger;
 
     /// <inheritdoc/>
-    public async Task<RangeResult> RangeAsync(RangeOperation operation, CancellationToken cancellationToken = default)
-    {
-        var reply = await _connection
-            .CallAsync(
-                CallKind.Read,
-                ToWire.Range(operation),
-                static (member, request, options) => member.Kv.RangeAsync(request, options),
-                cancellationToken
-            )
-            .ConfigureAwait(false);
-        return FromWire.Range(reply, reply.Header.Revision);
-    }
+    public Task<RangeResult> RangeAsync(RangeOperation operation, CancellationToken cancellationToken = default) =>
+        _connection.RunAsync(
+            "Range",
+            CallKind.Read,
+            (member, options) => member.Channel.RangeAsync(operation, options),
+            cancellationToken
+        );
 
     /// <inheritdoc/>
     public async Task<PutResult> PutAsync(PutOperation operation, CancellationToken cancellationToken = default)

@@ -3,6 +3,8 @@ using Grpc.Core;
 using PaxosStore.Api.Common;
 using PaxosStore.Api.Etcd.Calls;
 using PaxosStore.Api.Etcd.Routing;
+using PaxosStore.Api.Etcd.Translation;
+using PaxosStore.Client;
 using PaxosStore.Client.Transport;
 
 namespace PaxosStore.Embedded;
@@ -14,11 +16,45 @@ namespace PaxosStore.Embedded;
 /// <param name="getMember">Returns the member, which a restart may have replaced.</param>
 internal sealed class DirectChannel(Func<EmbeddedMember> getMember) : CallInvoker, IMemberChannel
 {
+    private const string RangeMethod = "/etcdserverpb.KV/Range";
+
     private readonly Lock _gate = new();
     private volatile Link? _link;
     private bool _isDisposed;
 
     public CallInvoker Calls => this;
+
+    /// <summary>
+    /// A linearizable read waits for its barrier before the call, which then runs to its end on one thread. A call that
+    /// waits inside the member costs several times as much, and needs a second thread to leave the member again.
+    /// </summary>
+    public async Task<RangeResult> RangeAsync(RangeOperation operation, CallOptions options)
+    {
+        var cancellation = options.CancellationToken;
+        var request = Serialize(ToWire.Range(operation));
+        EarlyBarrier? barrier = null;
+        if (!operation.Serializable && _link is { } open)
+        {
+            using var end = CancellationTokenSource.CreateLinkedTokenSource(
+                cancellation,
+                open.Connection.ConnectionClosed
+            );
+            barrier = UnaryCall.RequestBarrier(open, end.Token);
+
+            // A barrier completes on a thread of the pool that is free for the application. The call reports a failure.
+            await (barrier?.View ?? Task.CompletedTask).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (end.IsCancellationRequested)
+            {
+                // The application must not continue on the thread that has cancelled the token.
+                await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+            }
+        }
+
+        var link = await BeginCallAsync(cancellation).ConfigureAwait(false);
+        var call = new DirectRequest(RangeMethod, options.Headers, request) { Barrier = barrier, TakesKeys = true };
+        var reply = await UnaryCall.RunAsync(link, call, cancellation).ConfigureAwait(false);
+        return reply.Keys is { } keys ? Copy(keys) : FromWire.Range(reply.Message.Span);
+    }
 
     public async Task<string> GetMetricsAsync(CancellationToken cancellationToken)
     {
@@ -40,20 +76,15 @@ internal sealed class DirectChannel(Func<EmbeddedMember> getMember) : CallInvoke
         string? host,
         CallOptions options,
         TRequest request
-    )
-    {
-        var message = (IMessage)request;
-        var bytes = GC.AllocateUninitializedArray<byte>(message.CalculateSize());
-        message.WriteTo(bytes.AsSpan());
-        return new AsyncUnaryCall<TResponse>(
-            CallAsync(method, bytes, options.Headers, options.CancellationToken),
+    ) =>
+        new(
+            CallAsync(method, Serialize((IMessage)request), options.Headers, options.CancellationToken),
             static _ => throw new NotSupportedException(),
             static _ => throw new NotSupportedException(),
             static _ => throw new NotSupportedException(),
             static _ => { },
             state: this
         );
-    }
 
     public override AsyncServerStreamingCall<TResponse> AsyncServerStreamingCall<TRequest, TResponse>(
         Method<TRequest, TResponse> method,
@@ -88,6 +119,32 @@ internal sealed class DirectChannel(Func<EmbeddedMember> getMember) : CallInvoke
     internal ValueTask<Link> BeginCallAsync(CancellationToken cancellation) =>
         _link is { } link && link.Connection.TryBeginCall() ? new(link) : ConnectAsync(cancellation);
 
+    private static RangeResult Copy(RevisionKeys keys)
+    {
+        var (records, hasMore, count) = keys.Selection;
+        var entries = new Entry[records.Count];
+        for (var i = 0; i < entries.Length; i++)
+        {
+            var record = records[i];
+            entries[i] = new Entry(record.Key.ToArray(), record.Value.ToArray())
+            {
+                CreateRevision = record.CreateRevision,
+                ModRevision = record.ModRevision,
+                Version = record.Version,
+                LeaseId = record.Lease,
+            };
+        }
+
+        return new RangeResult(keys.Revision, entries, count, hasMore);
+    }
+
+    private static byte[] Serialize(IMessage message)
+    {
+        var bytes = GC.AllocateUninitializedArray<byte>(message.CalculateSize());
+        message.WriteTo(bytes.AsSpan());
+        return bytes;
+    }
+
     private async Task<TResponse> CallAsync<TRequest, TResponse>(
         Method<TRequest, TResponse> method,
         byte[] request,
@@ -97,9 +154,9 @@ internal sealed class DirectChannel(Func<EmbeddedMember> getMember) : CallInvoke
     {
         var link = await BeginCallAsync(cancellation).ConfigureAwait(false);
         var reply = await UnaryCall
-            .RunAsync(link, method.FullName, headers, request, cancellation)
+            .RunAsync(link, new DirectRequest(method.FullName, headers, request), cancellation)
             .ConfigureAwait(false);
-        return method.ResponseMarshaller.ContextualDeserializer(new Payload(new(reply)));
+        return method.ResponseMarshaller.ContextualDeserializer(new Payload(new(reply.Message)));
     }
 
     private async ValueTask<Link> ConnectAsync(CancellationToken cancellation)

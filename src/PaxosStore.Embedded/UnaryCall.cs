@@ -1,5 +1,8 @@
 using System.Diagnostics.CodeAnalysis;
 using Grpc.Core;
+using PaxosStore.Api.Common;
+using PaxosStore.Api.Etcd.Calls;
+using PaxosStore.Api.Etcd.Routing;
 using PaxosStore.Client.Transport;
 
 namespace PaxosStore.Embedded;
@@ -12,12 +15,12 @@ namespace PaxosStore.Embedded;
 /// turn that other callers wait for, and a thread of the pool may be in the middle of an actor. An application that
 /// blocks in its continuation would stop those. So a call that has waited always continues as a new work item.
 /// </remarks>
-internal sealed class UnaryCall : TaskCompletionSource<ReadOnlyMemory<byte>>
+internal sealed class UnaryCall : TaskCompletionSource<DirectReply>
 {
-    private readonly ValueTask<ReadOnlyMemory<byte>> _serving;
+    private readonly ValueTask<DirectReply> _serving;
     private readonly CancellationTokenSource _end;
 
-    private UnaryCall(ValueTask<ReadOnlyMemory<byte>> serving, CancellationTokenSource end)
+    private UnaryCall(ValueTask<DirectReply> serving, CancellationTokenSource end)
         : base(TaskCreationOptions.RunContinuationsAsynchronously)
     {
         _serving = serving;
@@ -29,45 +32,47 @@ internal sealed class UnaryCall : TaskCompletionSource<ReadOnlyMemory<byte>>
     /// <exception cref="OperationCanceledException">The token was cancelled.</exception>
     [SuppressMessage("Reliability", "CA2000", Justification = "The member may still use the token. It owns no timer.")]
     [SuppressMessage("Reliability", "CA2012", Justification = "Each path consumes the result once.")]
-    public static ValueTask<ReadOnlyMemory<byte>> RunAsync(
+    public static ValueTask<DirectReply> RunAsync(
         DirectChannel.Link link,
-        string method,
-        Metadata? headers,
-        byte[] request,
+        DirectRequest request,
         CancellationToken cancellation
     )
     {
         var end = new CancellationTokenSource();
-        var serving =
-            SynchronizationContext.Current is null && TaskScheduler.Current == TaskScheduler.Default
-                ? link.Server.ServeAsync(link.Connection, method, headers, request, end.Token)
-                : ServeWithoutContext(link, method, headers, request, end.Token);
+        if (cancellation.IsCancellationRequested)
+        {
+            end.Cancel();
+        }
+
+        var serving = WithoutContext((link, request, end), static call =>
+            call.link.Server.ServeAsync(call.link.Connection, call.request, call.end.Token)
+        );
         return serving.IsCompleted
             ? serving
             : new UnaryCall(serving, end).WaitAsync(link.Connection.ConnectionClosed, cancellation);
     }
 
+    /// <inheritdoc cref="DirectServer.RequestBarrier"/>
+    public static EarlyBarrier? RequestBarrier(DirectChannel.Link link, CancellationToken cancellation) =>
+        WithoutContext((link, cancellation), static read => read.link.Server.RequestBarrier(read.cancellation));
+
     /// <summary>
     /// The member's awaits would return to the caller's context, such as a window's thread or an actor's mailbox. A
     /// caller that blocks there for the result would wait forever.
     /// </summary>
-    [SuppressMessage("Reliability", "CA2012", Justification = "The caller consumes the result.")]
-    private static ValueTask<ReadOnlyMemory<byte>> ServeWithoutContext(
-        DirectChannel.Link link,
-        string method,
-        Metadata? headers,
-        byte[] request,
-        CancellationToken end
-    )
+    private static TResult WithoutContext<TState, TResult>(TState state, Func<TState, TResult> enter) =>
+        SynchronizationContext.Current is null && TaskScheduler.Current == TaskScheduler.Default
+            ? enter(state)
+            : HideContext(state, enter);
+
+    private static TResult HideContext<TState, TResult>(TState state, Func<TState, TResult> enter)
     {
         var context = SynchronizationContext.Current;
         SynchronizationContext.SetSynchronizationContext(null);
         try
         {
             // Only a task of its own hides the caller's scheduler.
-            var start = new Task<ValueTask<ReadOnlyMemory<byte>>>(() =>
-                link.Server.ServeAsync(link.Connection, method, headers, request, end)
-            );
+            var start = new Task<TResult>(() => enter(state));
             start.RunSynchronously(TaskScheduler.Default);
             return start.Result;
         }
@@ -78,7 +83,7 @@ internal sealed class UnaryCall : TaskCompletionSource<ReadOnlyMemory<byte>>
     }
 
     /// <summary>Ends at once when a token is cancelled, also if the member is slow to notice.</summary>
-    private async ValueTask<ReadOnlyMemory<byte>> WaitAsync(CancellationToken closed, CancellationToken cancellation)
+    private async ValueTask<DirectReply> WaitAsync(CancellationToken closed, CancellationToken cancellation)
     {
         using var onClosed = closed.UnsafeRegister(static call => ((UnaryCall)call!).End(Failure.BrokenOff()), this);
         using var onCanceled = cancellation.UnsafeRegister(

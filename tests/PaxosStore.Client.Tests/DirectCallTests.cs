@@ -131,6 +131,86 @@ public sealed class DirectCallTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_range_is_the_same_as_on_the_network()
+    {
+        using var remote = new PaxosStoreClient(_store.Endpoint);
+        var lease = await Client.GrantLeaseAsync(TimeSpan.FromHours(1));
+        var old = await Client.PutAsync("small/a", "old");
+        await Client.PutAsync(Operation.Put("small/a", "new", lease.Id));
+        await Client.PutAsync("small/b", "");
+        await Client.PutAsync("large", new string('x', 300));
+        await Client.CommitAsync(
+            Transaction.Of([.. Enumerable.Range(0, 50).Select(i => Operation.Put($"many/{i}", new string('y', 200)))])
+        );
+        RangeOperation[] ranges =
+        [
+            new("small/a"),
+            new("small/a") { Revision = old.Revision },
+            new("large"),
+            new("absent"),
+            new(KeyRange.Prefix("small/")) { Descending = true },
+            new(KeyRange.Prefix("small/")) { SortBy = SortBy.Value },
+            new(KeyRange.Prefix("many/")),
+            new(KeyRange.Prefix("many/")) { Limit = 3 },
+            new(KeyRange.All) { KeysOnly = true },
+            new(KeyRange.All) { CountOnly = true },
+        ];
+        foreach (var range in ranges.Concat(ranges.Select(range => range with { Serializable = true })))
+        {
+            var (expected, actual) = (await remote.RangeAsync(range), await Client.RangeAsync(range));
+
+            Assert.Equal(expected.Entries, actual.Entries);
+            Assert.Equal(expected with { Entries = actual.Entries }, actual);
+        }
+    }
+
+    [Fact]
+    public async Task Concurrent_reads_see_each_write_that_another_member_has_acknowledged()
+    {
+        await using var store = await TemporaryStore.StartAsync(members: 3);
+        foreach (var endpoint in store.Endpoints.Skip(1))
+        {
+            using var writer = new PaxosStoreClient(endpoint);
+            await Task.WhenAll(Enumerable.Range(0, 20).Select(key => WriteAndReadAsync(writer, $"{key}")));
+        }
+
+        async Task WriteAndReadAsync(PaxosStoreClient writer, string key)
+        {
+            for (var i = 0; i < 10; i++)
+            {
+                var written = await writer.PutAsync(key, "v");
+                Assert.Equal(written.Revision, (await store.Client.GetAsync(key))?.ModRevision);
+            }
+        }
+    }
+
+    [Fact]
+    public async Task A_read_without_a_quorum_waits_until_it_is_cancelled_or_its_client_is_disposed()
+    {
+        await using var store = await TemporaryStore.StartAsync(members: 3);
+        await store.Client.PutAsync("k", "v");
+        await store.StopMemberAsync(1);
+        await store.StopMemberAsync(2);
+        using var cancellation = new CancellationTokenSource();
+        var cancelled = store.Client.GetAsync("k", cancellation.Token);
+        var disposed = store.Client.GetAsync("k");
+        var continuation = cancelled.ContinueWith(
+            _ => Thread.CurrentThread,
+            CancellationToken.None,
+            TaskContinuationOptions.ExecuteSynchronously,
+            TaskScheduler.Default
+        );
+
+        var canceller = new Thread(cancellation.Cancel);
+        canceller.Start();
+
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => cancelled);
+        Assert.NotSame(canceller, await continuation);
+        store.Client.Dispose();
+        await Assert.ThrowsAsync<ObjectDisposedException>(() => disposed);
+    }
+
+    [Fact]
     public async Task A_watch_that_is_not_read_holds_up_no_writer_and_misses_nothing()
     {
         await using var watch = Client.WatchAsync("k", (await Client.PutAsync("k", "v")).Revision).GetAsyncEnumerator();

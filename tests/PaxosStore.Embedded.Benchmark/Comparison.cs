@@ -5,7 +5,7 @@ using PaxosStore.Tools.Benchmarks;
 namespace PaxosStore.Embedded.Benchmark;
 
 /// <summary>Measures the systems in turn, each round with empty data, and reports the medians.</summary>
-internal sealed class Comparison(string[] systems, Load[] loads, TimeSpan duration, TimeSpan warmUp)
+internal sealed class Comparison(string[] systems, Load[] loads, int valueBytes, TimeSpan duration, TimeSpan warmUp)
 {
     private const int Members = 3;
 
@@ -62,17 +62,17 @@ internal sealed class Comparison(string[] systems, Load[] loads, TimeSpan durati
     {
         // The first load writes the keys that the readers need, and the runtime optimizes the code during the others.
         var leader = await FindLeaderAsync(members);
-        await leader.RunAsync(new Load("put", loads.Max(load => load.Callers)), warmUp / 2);
+        await leader.RunAsync(new Load("put", loads.Max(load => load.Callers)), valueBytes, warmUp / 4);
         foreach (var load in loads)
         {
-            await leader.RunAsync(load, warmUp / 2 / loads.Length);
+            await leader.RunAsync(load, valueBytes, warmUp * 3 / 4 / loads.Length);
         }
 
         leader = await FindLeaderAsync(members);
         foreach (var load in loads)
         {
             var before = members.Sum(member => member.CpuTime.TotalMicroseconds);
-            var (calls, seconds, bytes) = await leader.RunAsync(load, duration);
+            var (calls, seconds, bytes) = await leader.RunAsync(load, valueBytes, duration);
             var cpu = members.Sum(member => member.CpuTime.TotalMicroseconds) - before;
             _rows.Add(new Row(system, load, calls / seconds, cpu / calls, (double)bytes / calls));
         }

@@ -10,8 +10,6 @@ internal sealed record Load(string Operation, int Callers)
 {
     public const int KeyBytes = 16;
 
-    private const int ValueBytes = 256;
-
     /// <exception cref="FormatException">The text names no load.</exception>
     public static Load Parse(string text) =>
         text.Split(':') is [var operation and ("put" or "get" or "get-serializable"), var number]
@@ -23,19 +21,21 @@ internal sealed record Load(string Operation, int Callers)
             );
 
     /// <summary>Runs the callers for some time, and returns the number of their calls.</summary>
-    public async Task<long> RunAsync(IStore store, TimeSpan duration)
+    public async Task<long> RunAsync(IStore store, int valueBytes, TimeSpan duration)
     {
         var end = Stopwatch.GetTimestamp() + (long)(duration.TotalSeconds * Stopwatch.Frequency);
-        var callers = Enumerable.Range(0, Callers).Select(caller => Task.Run(() => CallAsync(store, caller, end)));
+        var callers = Enumerable
+            .Range(0, Callers)
+            .Select(caller => Task.Run(() => CallAsync(store, caller, valueBytes, end)));
         return (await Task.WhenAll(callers)).Sum();
     }
 
     public override string ToString() => $"{Operation}:{Callers}";
 
-    private async Task<long> CallAsync(IStore store, int caller, long end)
+    private async Task<long> CallAsync(IStore store, int caller, int valueBytes, long end)
     {
         var key = $"key/{caller:D12}";
-        var value = new byte[ValueBytes];
+        var value = new byte[valueBytes];
         var (writes, isLinearizable) = (Operation == "put", Operation == "get");
         var calls = 0L;
         do
@@ -44,7 +44,7 @@ internal sealed record Load(string Operation, int Callers)
             {
                 await store.PutAsync(key, value);
             }
-            else if (await store.GetAsync(key, isLinearizable) != ValueBytes)
+            else if (await store.GetAsync(key, isLinearizable) != valueBytes)
             {
                 throw new InvalidOperationException($"{key} has a wrong value.");
             }

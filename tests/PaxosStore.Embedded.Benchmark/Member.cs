@@ -43,8 +43,10 @@ internal sealed class Member : IDisposable
         var store = await StartAsync(system, Parse(index), Array.ConvertAll(ports.Split(','), Parse), directory);
         while (await Console.In.ReadLineAsync() is { } question)
         {
-            var answer = question.Split(' ') is [var load, var milliseconds]
-                ? JsonSerializer.Serialize(await MeasureAsync(store, Load.Parse(load), Parse(milliseconds)))
+            var answer = question.Split(' ') is [var load, var bytes, var milliseconds]
+                ? JsonSerializer.Serialize(
+                    await MeasureAsync(store, Load.Parse(load), Parse(bytes), Parse(milliseconds))
+                )
                 : JsonSerializer.Serialize(await store.IsLeaderAsync());
             Console.WriteLine(answer);
         }
@@ -52,8 +54,8 @@ internal sealed class Member : IDisposable
 
     public Task<bool> IsLeaderAsync() => AskAsync<bool>(LeaderQuestion);
 
-    public Task<Sample> RunAsync(Load load, TimeSpan duration) =>
-        AskAsync<Sample>($"{load} {(int)duration.TotalMilliseconds}");
+    public Task<Sample> RunAsync(Load load, int valueBytes, TimeSpan duration) =>
+        AskAsync<Sample>($"{load} {valueBytes} {(int)duration.TotalMilliseconds}");
 
     public void Dispose()
     {
@@ -72,10 +74,10 @@ internal sealed class Member : IDisposable
             _ => new ClientStore(await ClientStore.StartMemberAsync(index, ports, directory)),
         };
 
-    private static async Task<Sample> MeasureAsync(IStore store, Load load, int milliseconds)
+    private static async Task<Sample> MeasureAsync(IStore store, Load load, int valueBytes, int milliseconds)
     {
         var (allocated, start) = (GC.GetTotalAllocatedBytes(), Stopwatch.GetTimestamp());
-        var calls = await load.RunAsync(store, TimeSpan.FromMilliseconds(milliseconds));
+        var calls = await load.RunAsync(store, valueBytes, TimeSpan.FromMilliseconds(milliseconds));
         return new Sample(calls, Stopwatch.GetElapsedTime(start).TotalSeconds, GC.GetTotalAllocatedBytes() - allocated);
     }
 

@@ -19,8 +19,13 @@ var rounds = new Option<int>("--rounds")
 var seconds = new Option<double>("--seconds") { Description = "Duration of each row.", DefaultValueFactory = _ => 3 };
 var warmUp = new Option<double>("--warm-up")
 {
-    Description = "Seconds before the rows.",
-    DefaultValueFactory = _ => 24,
+    Description = "Seconds before the rows. On two cores, the runtime optimizes the code for most of that time.",
+    DefaultValueFactory = _ => 40,
+};
+var bytes = new Option<int>("--value-bytes")
+{
+    Description = "Size of each value. PaxosStore keeps those above 256 bytes in files.",
+    DefaultValueFactory = _ => 256,
 };
 var systems = new Option<string[]>("--systems")
 {
@@ -35,13 +40,14 @@ var loads = new Option<string>("--loads")
 };
 var command = new RootCommand(
     "Compares an embedded member with DotNext's Raft. Three processes embed a member each, and the leader's process "
-        + "makes the calls, with values of 256 bytes. Prints Markdown tables of medians."
+        + "makes the calls. Prints Markdown tables of medians."
 )
 {
     profile,
     rounds,
     seconds,
     warmUp,
+    bytes,
     systems,
     loads,
 };
@@ -50,6 +56,7 @@ command.SetAction(async parsed =>
     var comparison = new Comparison(
         parsed.GetRequiredValue(systems),
         Array.ConvertAll(parsed.GetRequiredValue(loads).Split(','), Load.Parse),
+        parsed.GetValue(bytes),
         TimeSpan.FromSeconds(parsed.GetValue(seconds)),
         TimeSpan.FromSeconds(parsed.GetValue(warmUp))
     );

@@ -30,6 +30,7 @@ internal static class CallClient
         caller.IsOperatorCommand = method.ManagesUsers || (!method.Lasts && GetHeader(context, "paxosctl") is not null);
         if (context is EtcdCall own)
         {
+            caller.Barrier = own.Barrier;
             return own.Store = caller;
         }
 

@@ -117,19 +117,19 @@ internal sealed class CallPath(
         method.Rule is AccessRule.Anyone or AccessRule.User or AccessRule.LocalRoot
         && request is not (AuthenticateRequest or AuthStatusRequest or MemberListRequest { Linearizable: true });
 
-    private async ValueTask RefuseDuringOutageAsync(EtcdMethod method, IMessage? request, ServerCallContext call)
+    private ValueTask RefuseDuringOutageAsync(EtcdMethod method, IMessage? request, ServerCallContext call)
     {
         // As in etcd, a partitioned member answers "no leader" to a call that requires one.
         var outage = store.Outage;
-        if (
+        var passes =
             outage == Outage.None
             || IsAboutThisMember(method, request)
-            || (outage == Outage.Partitioned && call.RequiresLeader())
-        )
-        {
-            return;
-        }
+            || (outage == Outage.Partitioned && call.RequiresLeader());
+        return passes ? default : RefuseUnlessStaleAsync(method, request, call);
+    }
 
+    private async ValueTask RefuseUnlessStaleAsync(EtcdMethod method, IMessage? request, ServerCallContext call)
+    {
         var acceptsStale =
             request is RangeRequest { Serializable: true }
             || (request is TxnRequest transaction && RequestChecks.AreAllSerializable(transaction));
@@ -234,7 +234,7 @@ internal sealed class CallPath(
     private readonly struct CallRecord(EtcdMethod method, ServerCallContext call, IMessage? request) : IDisposable
     {
         private readonly Activity? _activity = call.StartSpan(method.FullName);
-        private readonly long _startedAt = method.Counters.Start(call.ClientApiVersion());
+        private readonly long _startedAt = Start(method, call);
 
         public void End(long replyBytes, RpcException? error)
         {
@@ -249,5 +249,11 @@ internal sealed class CallPath(
         }
 
         public void Dispose() => _activity?.Dispose();
+
+        private static long Start(EtcdMethod method, ServerCallContext call)
+        {
+            method.Counters.Start(call.ClientApiVersion());
+            return (call as EtcdCall)?.Barrier?.RequestedAt ?? Stopwatch.GetTimestamp();
+        }
     }
 }

@@ -14,6 +14,9 @@ internal abstract class EtcdCall(string method, RequestAccount account, Cancella
     /// <summary>Gets or sets the store for the call's client, or null before its authentication.</summary>
     internal CallerStore? Store { get; set; }
 
+    /// <summary>Gets the barrier for which the call's client has waited already, or null.</summary>
+    internal EarlyBarrier? Barrier { get; init; }
+
     protected override string MethodCore => method;
 
     protected override DateTime DeadlineCore => DateTime.MaxValue;

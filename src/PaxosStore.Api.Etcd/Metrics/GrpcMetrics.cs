@@ -35,16 +35,16 @@ internal sealed class GrpcMetrics
             "Duration of calls.",
             advice: new() { HistogramBucketBoundaries = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10] }
         );
-        BytesReceived = meter.Counter("etcd_network_client_grpc_received_bytes_total", "Bytes received from clients.");
-        BytesSent = meter.Counter("etcd_network_client_grpc_sent_bytes_total", "Bytes sent to clients.");
+        BytesReceived = new(meters, "etcd_network_client_grpc_received_bytes_total", "Bytes received from clients.");
+        BytesSent = new(meters, "etcd_network_client_grpc_sent_bytes_total", "Bytes sent to clients.");
 
         void Observe(string name, string description, Func<IEnumerable<Measurement<long>>> read) =>
             meter.CreateObservableCounter(name, () => read().Where(row => row.Value > 0), description: description);
     }
 
-    public Counter<long> BytesReceived { get; }
+    public StripedCounter BytesReceived { get; }
 
-    public Counter<long> BytesSent { get; }
+    public StripedCounter BytesSent { get; }
 
     public static string GetGoName(StatusCode code) => code == StatusCode.Cancelled ? "Canceled" : code.ToString();
 
@@ -80,14 +80,13 @@ internal sealed class GrpcMetrics
             let code = GrpcMetrics.GetGoName((StatusCode)entry.Index)
             select new Measurement<long>(entry.Item, new TagList(_tags) { { "grpc_code", code } });
 
-        /// <summary>Counts a new call, and returns the timestamp of its start.</summary>
-        public long Start(string? clientVersion)
+        /// <summary>Counts a new call.</summary>
+        public void Start(string? clientVersion)
         {
             var byVersion = method.Type == MethodType.Unary ? metrics._unaryByVersion : metrics._streamsByVersion;
             var version = clientVersion is ['3', '.', >= '0' and <= '9' and var minor] ? minor - '0' : KnownVersions;
             Interlocked.Increment(ref byVersion[version]);
             Interlocked.Increment(ref _started);
-            return Stopwatch.GetTimestamp();
         }
 
         /// <summary>Counts a finished call. Its time is null if it has waited for other clients.</summary>

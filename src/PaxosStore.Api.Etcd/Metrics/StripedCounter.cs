@@ -14,7 +14,7 @@ internal sealed class StripedCounter
         meters.CreateApiMeter().CreateObservableCounter(name, _cells.Sum, description: description);
 
     // The first line stays unused, because every call reads the array's length from it.
-    public void Add(int count) =>
+    public void Add(long count) =>
         Interlocked.Add(
             ref _cells[((Thread.GetCurrentProcessorId() % Environment.ProcessorCount) + 1) * Stride],
             count

@@ -1,6 +1,8 @@
 using System.Collections.Frozen;
 using Grpc.Core;
 using PaxosStore.Api.Etcd.Calls;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Etcd.Routing;
 
@@ -9,32 +11,40 @@ namespace PaxosStore.Api.Etcd.Routing;
 /// that the client has begun with <see cref="LocalConnection.TryBeginCall"/>.
 /// </summary>
 /// <remarks>
-/// Messages cross as protobuf's bytes, so the client and the store share no buffer. If they did, a caller that reuses
-/// its array after a cancelled put would change the value on its way into the log, and one that writes into a value
-/// that it has read would change the state of this member alone.
+/// Messages cross as protobuf's bytes, and the client copies the records of a small range, so the application and the
+/// store share no buffer. If they did, a caller that reuses its array after a cancelled put would change the value on
+/// its way into the log, and one that writes into a value that it has read would change the state of this member alone.
 /// </remarks>
-internal sealed class DirectServer(EtcdMethods methods, CallPath path, GrpcMessages messages)
+internal sealed class DirectServer(EtcdMethods methods, CallPath path, GrpcMessages messages, IKvStore store)
 {
     private readonly FrozenDictionary<string, UnaryMethod> _unary = methods.Unary.ToFrozenDictionary(method =>
         method.FullName
     );
 
+    /// <summary>
+    /// Requests the barrier for a linearizable read. Returns null while the member starts or has an outage, because the
+    /// call then decides whether the read waits at all.
+    /// </summary>
+    public EarlyBarrier? RequestBarrier(CancellationToken cancellation) =>
+        store is { HasState: true, Outage: Outage.None } ? new EarlyBarrier(store, cancellation) : null;
+
     /// <summary>Serves a unary call. It runs on the calling thread until it has to wait.</summary>
     /// <exception cref="RpcException">The error for the client.</exception>
     /// <exception cref="OperationCanceledException">The token was cancelled.</exception>
-    public async ValueTask<ReadOnlyMemory<byte>> ServeAsync(
+    public async ValueTask<DirectReply> ServeAsync(
         LocalConnection connection,
-        string method,
-        Metadata? headers,
-        byte[] request,
+        DirectRequest request,
         CancellationToken cancellation
     )
     {
-        using var exchange = new DirectExchange(method, connection, headers, request, messages, cancellation);
+        using var exchange = new DirectExchange(connection, request, messages, cancellation)
+        {
+            Barrier = request.Barrier?.Store == store ? request.Barrier : null,
+        };
         try
         {
             exchange.ChargeRequest();
-            await path.ServeAsync(_unary[method], exchange);
+            await path.ServeAsync(_unary[request.Method], exchange);
             return exchange.Reply;
         }
         catch (RpcException e)

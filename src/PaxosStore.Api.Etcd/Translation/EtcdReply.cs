@@ -1,9 +1,13 @@
 using System.Buffers;
 using Google.Protobuf;
+using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Etcd.Translation;
+
+/// <summary>The result of a range, and the store's revision.</summary>
+internal sealed record RevisionKeys(KeySelection Selection, long Revision);
 
 /// <summary>
 /// The reply of a unary call. One field of it may hold the store's records, or further such replies. That field is
@@ -24,6 +28,9 @@ internal sealed class EtcdReply(IMessage head)
 
     /// <summary>Gets a message of the same type with the fields after <see cref="Field"/>, or null.</summary>
     public IMessage? Tail { get; init; }
+
+    /// <summary>Gets what the whole reply of a range encodes, or null for any other reply.</summary>
+    public RevisionKeys? Keys { get; init; }
 
     /// <summary>Gets the values of all records, at any depth.</summary>
     public IEnumerable<StoredValue> Values => Records.Count + Children.Count == 0 ? [] : FindValues();

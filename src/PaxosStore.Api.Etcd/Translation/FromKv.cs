@@ -21,8 +21,8 @@ internal static class FromKv
     private static EtcdReply ToReply(KvOpResult result, ResponseHeader header, ref long running, long final) =>
         result switch
         {
-            KeySelection range => ToReply(header, range.Kvs, range.More, range.Count),
-            RangeResult range => ToReply(header, range.Kvs, range.More, range.Count),
+            KeySelection range => ToReply(range, header),
+            RangeResult range => ToReply(new KeySelection(range.Kvs, range.More, range.Count), header),
             PutResult put => new EtcdReply(new PutResponse { Header = header })
             {
                 Field = PutResponse.PrevKvFieldNumber,
@@ -43,12 +43,13 @@ internal static class FromKv
             _ => throw new InvalidOperationException($"No reply for {result.GetType().Name}."),
         };
 
-    private static EtcdReply ToReply(ResponseHeader header, IReadOnlyList<KeyValue> kvs, bool more, long count) =>
+    internal static EtcdReply ToReply(KeySelection range, ResponseHeader header) =>
         new(new RangeResponse { Header = header })
         {
             Field = RangeResponse.KvsFieldNumber,
-            Records = kvs,
-            Tail = new RangeResponse { More = more, Count = count },
+            Records = range.Kvs,
+            Tail = new RangeResponse { More = range.More, Count = range.Count },
+            Keys = new RevisionKeys(range, header.Revision),
         };
 
     private static EtcdReply[] ToInnerReplies(TxnResult txn, ref long running, long final)

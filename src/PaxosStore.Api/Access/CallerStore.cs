@@ -71,6 +71,9 @@ internal sealed class CallerStore(
     /// <summary>Gets or sets whether the call is an operator's command, and so shows no running client.</summary>
     internal bool IsOperatorCommand { get; set; }
 
+    /// <summary>Gets or sets the barrier for the call's linearizable read, if its client has requested one.</summary>
+    internal EarlyBarrier? Barrier { get; set; }
+
     /// <summary>Gets the caller of the last operation, or null if it was not authenticated.</summary>
     internal Caller? LastCaller { get; private set; }
 
@@ -94,7 +97,20 @@ internal sealed class CallerStore(
     /// <exception cref="KvException">The caller may not send the request.</exception>
     internal async ValueTask AdmitAsync(AccessRule rule)
     {
-        await EnforceAsync(rule);
+        await gate.PassAsync(StartupGate.MaxHold, disconnected);
+        if (isLong)
+        {
+            await TrySignInAsync();
+        }
+
+        var isOpen =
+            rule is AccessRule.ByContent or AccessRule.Anyone
+            || (rule == AccessRule.LocalRoot && !store.View.Auth.Enabled);
+        if (!isOpen)
+        {
+            await EnforceAsync(rule);
+        }
+
         IsAdmitted = true;
     }
 
@@ -113,20 +129,6 @@ internal sealed class CallerStore(
 
     private async ValueTask EnforceAsync(AccessRule rule)
     {
-        await gate.PassAsync(StartupGate.MaxHold, disconnected);
-        if (isLong)
-        {
-            await TrySignInAsync();
-        }
-
-        if (
-            rule is AccessRule.ByContent or AccessRule.Anyone
-            || (rule == AccessRule.LocalRoot && !store.View.Auth.Enabled)
-        )
-        {
-            return;
-        }
-
         var (view, caller) = await ReadAsync(
             rule == AccessRule.User ? ReadConsistency.Serializable : ReadConsistency.Linearizable,
             disconnected
@@ -239,7 +241,9 @@ internal sealed class CallerStore(
     {
         await gate.PassAsync(StartupGate.MaxHold, cancellation);
         var isFresh = consistency == ReadConsistency.Linearizable;
-        var seen = await IdentifyAsync(await store.ReadAsync(consistency, cancellation), isFresh, cancellation);
+        var view =
+            isFresh && Barrier is { } early ? await early.View : await store.ReadAsync(consistency, cancellation);
+        var seen = await IdentifyAsync(view, isFresh, cancellation);
 
         // Wait for the caller's turn after the linearizable read, not before it. One confirmation by the leader
         // releases many reads at once, and fair scheduling needs their users, which are known only now. A stream waits
@@ -392,14 +396,19 @@ internal sealed class CallerStore(
         }
     }
 
-    private async ValueTask<CallerView> IdentifyAsync(KvView view, bool isFresh, CancellationToken cancellation)
+    private ValueTask<CallerView> IdentifyAsync(KvView view, bool isFresh, CancellationToken cancellation)
     {
-        if (!view.Auth.Enabled)
+        if (view.Auth.Enabled)
         {
-            NameUnauthenticated(view);
-            return new CallerView(view, null);
+            return AuthenticateAsync(view, isFresh, cancellation);
         }
 
+        NameUnauthenticated(view);
+        return new(new CallerView(view, null));
+    }
+
+    private async ValueTask<CallerView> AuthenticateAsync(KvView view, bool isFresh, CancellationToken cancellation)
+    {
         if (_user is { } user && view.Auth.Refresh(user) is { } current)
         {
             if (_tokenId is { } tokenId)

@@ -32,8 +32,8 @@ internal abstract class ReplyStream(RequestAccount account, CancellationToken ca
     /// <summary>Gets or sets all values that the reply will contain; see <see cref="ReplyPin"/>.</summary>
     public IEnumerable<StoredValue> Values { get; set; } = [];
 
-    /// <summary>Gets the number of bytes that were written.</summary>
-    public long Length { get; private set; }
+    /// <summary>Gets or sets the size of the reply so far.</summary>
+    public long Length { get; set; }
 
     public bool IsFull => _used >= PieceBytes;
 

@@ -150,7 +150,7 @@ internal sealed class Connection : IDisposable
         );
 
     /// <summary>Runs a call with retries. One tracing span covers all attempts.</summary>
-    internal async Task<T> RunAsync<T>(
+    internal Task<T> RunAsync<T>(
         string name,
         CallKind kind,
         Func<Endpoint, CallOptions, Task<T>> send,
@@ -159,10 +159,16 @@ internal sealed class Connection : IDisposable
         WriteNumbers? numbers = null
     )
     {
+        var call = new RetryingCall<T>(this, name, kind, requestBytes, numbers, send);
+        return Telemetry.Tracing.HasListeners() || Telemetry.RequestDuration.Enabled
+            ? ObserveAsync(call, name, cancellationToken)
+            : call.RunAsync(activity: null, cancellationToken);
+    }
+
+    private static async Task<T> ObserveAsync<T>(RetryingCall<T> call, string name, CancellationToken cancellationToken)
+    {
         using var activity = Telemetry.Tracing.StartActivity(name, ActivityKind.Client);
         activity?.SetTag("db.system.name", "paxosstore").SetTag("db.operation.name", name);
-        using var own = kind == CallKind.NumberedWrite && numbers is null ? new WriteNumbers(count: 1) : null;
-        var call = new RetryingCall<T>(this, name, kind, requestBytes, numbers ?? own, send);
         string? error = null;
         try
         {

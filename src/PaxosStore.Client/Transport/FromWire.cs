@@ -6,6 +6,10 @@ namespace PaxosStore.Client.Transport;
 /// <summary>Translates etcd's messages to results.</summary>
 internal static class FromWire
 {
+    internal static RangeResult Range(ReadOnlySpan<byte> reply) => Range(RangeResponse.Parser.ParseFrom(reply));
+
+    internal static RangeResult Range(RangeResponse reply) => Range(reply, reply.Header.Revision);
+
     internal static RangeResult Range(RangeResponse reply, long revision)
     {
         var entries = new Entry[reply.Kvs.Count];

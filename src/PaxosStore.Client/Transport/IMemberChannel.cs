@@ -1,3 +1,4 @@
+using Etcdserverpb;
 using Grpc.Core;
 using Grpc.Net.Client;
 
@@ -7,6 +8,10 @@ namespace PaxosStore.Client.Transport;
 internal interface IMemberChannel : IDisposable
 {
     CallInvoker Calls { get; }
+
+    /// <summary>Calls the method <c>Range</c>, for which an embedded member has a shorter way.</summary>
+    /// <exception cref="RpcException">The call failed.</exception>
+    Task<RangeResult> RangeAsync(RangeOperation operation, CallOptions options);
 
     /// <summary>Gets the page <c>/metrics</c>, without credentials.</summary>
     /// <exception cref="HttpRequestException">The member can't be reached.</exception>
@@ -23,6 +28,11 @@ internal sealed class HttpChannel(Uri address, HttpClient http) : IMemberChannel
     );
 
     public CallInvoker Calls => field ??= _channel.CreateCallInvoker();
+
+    private KV.KVClient Kv => field ??= new(Calls);
+
+    public async Task<RangeResult> RangeAsync(RangeOperation operation, CallOptions options) =>
+        FromWire.Range(await Kv.RangeAsync(ToWire.Range(operation), options).ResponseAsync.ConfigureAwait(false));
 
     public Task<string> GetMetricsAsync(CancellationToken cancellationToken) =>
         http.GetStringAsync(new Uri(address, "/metrics"), cancellationToken);

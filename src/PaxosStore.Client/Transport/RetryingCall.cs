@@ -24,9 +24,11 @@ internal sealed class RetryingCall<T>(
     private readonly long _startedAt = Stopwatch.GetTimestamp();
     private TimeSpan _attemptTimeout =
         connection.AttemptTimeout + TimeSpan.FromSeconds(requestBytes / BytesPerExtraSecond);
+    private TimeSpan _attemptEnd;
     private string? _token;
     private int _signInCount;
     private Dictionary<Endpoint, Failure>? _connectionFailures;
+    private Failure? _failureToReport;
 
     // Whether the current attempt got past signing in and registering.
     private bool _wasSent;
@@ -45,10 +47,11 @@ internal sealed class RetryingCall<T>(
 
     private bool IsPastDeadline => _hasTimedOut || Elapsed >= connection.RequestTimeout;
 
-    internal async ValueTask<T> RunAsync(Activity? activity, CancellationToken cancellationToken)
+    /// <summary>Awaits each reply itself, because every further async method would slow down an embedded read.</summary>
+    internal async Task<T> RunAsync(Activity? activity, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        Failure? failureToReport = null;
+        using var own = kind == CallKind.NumberedWrite && numbers is null ? numbers = new WriteNumbers(count: 1) : null;
         for (var attempt = 1; ; attempt++)
         {
             connection.ThrowIfDisposed();
@@ -57,58 +60,30 @@ internal sealed class RetryingCall<T>(
                 ?.SetTag("server.address", member.Address.Host)
                 .SetTag("server.port", member.Address.Port)
                 .SetTag("paxosstore.attempts", attempt);
-            Failure failure;
-            try
+            RpcException error;
+            using (var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken))
             {
-                var reply = await AttemptAsync(member, attempt == 1 ? TimeSpan.Zero : Elapsed, cancellationToken)
-                    .ConfigureAwait(false);
-                connection.OnServed(member);
-                return reply;
-            }
-            catch (RpcException e)
-            {
-                failure = new Failure(e, member.Address);
-            }
-
-            if (failure.Error == StoreError.Unavailable)
-            {
-                connection.FailOver(member);
-
-                // If the caller canceled the attempt, the member may be healthy, so do not log or count an outage.
-                if (!cancellationToken.IsCancellationRequested)
+                try
                 {
-                    connection.OnUnavailable(member, failure);
+                    var start = attempt == 1 ? TimeSpan.Zero : Elapsed;
+                    var headers = await BeginAttempt(member, start, timeout).ConfigureAwait(false);
+                    var reply = await Send(member, headers, timeout).ConfigureAwait(false);
+                    connection.OnServed(member);
+                    return reply;
+                }
+                catch (Exception e) when (e is RpcException or OperationCanceledException)
+                {
+                    error = e as RpcException ?? new RpcException(new Status(StatusCode.Cancelled, e.Message));
+                    if (timeout.IsCancellationRequested)
+                    {
+                        _attemptTimeout *= 2;
+                        _hasTimedOut = _attemptEnd == connection.RequestTimeout;
+                    }
                 }
             }
 
-            // Keep the more useful error. If one member answered "no leader", the caller should see that, and not that
-            // the next member was down or that the deadline cut the last attempt short.
-            var hidesCause =
-                failure.IsConnectionFailure
-                && failureToReport is { Error: StoreError.Unavailable, IsConnectionFailure: false };
-            if (failureToReport is null || !(IsPastDeadline || hidesCause))
-            {
-                failureToReport = failure;
-            }
-
-            RecordOutcome(failure);
-            cancellationToken.ThrowIfCancellationRequested();
-            ThrowIfAllUnreachable(member, failure);
-            var shouldRetry = PrepareRetry(failure);
-            if (shouldRetry)
-            {
-                var (pause, left) = (Backoff(attempt), Until(connection.RequestTimeout));
-                _hasTimedOut |= pause >= left;
-                await Task.Delay(pause < left ? pause : left, cancellationToken)
-                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            }
-
-            cancellationToken.ThrowIfCancellationRequested();
-            if (!shouldRetry || IsPastDeadline)
-            {
-                connection.ThrowIfDisposed();
-                throw failureToReport.ToException(name, _outcome);
-            }
+            var failure = new Failure(error, member.Address);
+            await WaitToRetryAsync(member, failure, attempt, cancellationToken).ConfigureAwait(false);
         }
     }
 
@@ -120,49 +95,89 @@ internal sealed class RetryingCall<T>(
 
     private TimeSpan Until(TimeSpan end) => TimeSpan.FromTicks(Math.Max(0, (end - Elapsed).Ticks));
 
-    /// <summary>It starts a timer only when it has to wait, because an embedded member answers many reads at once.</summary>
-    private async ValueTask<T> AttemptAsync(Endpoint member, TimeSpan start, CancellationToken cancellationToken)
+    /// <summary>
+    /// Returns the headers of an attempt. Like <see cref="Send"/>, it starts the timer only if it has to wait, because
+    /// an embedded member answers many reads at once.
+    /// </summary>
+    private ValueTask<Metadata> BeginAttempt(Endpoint member, TimeSpan start, CancellationTokenSource timeout)
     {
-        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        var end =
-            start + _attemptTimeout < connection.RequestTimeout ? start + _attemptTimeout : connection.RequestTimeout;
         _wasSent = false;
-        try
+        _attemptEnd =
+            start + _attemptTimeout < connection.RequestTimeout ? start + _attemptTimeout : connection.RequestTimeout;
+        var headers = CreateHeadersAsync(member, timeout.Token);
+        if (!headers.IsCompleted)
         {
-            var preparing = CreateHeadersAsync(member, timeout.Token);
-            if (!preparing.IsCompleted)
-            {
-                timeout.CancelAfter(Until(end));
-            }
-
-            var headers = await preparing.ConfigureAwait(false);
-            timeout.Token.ThrowIfCancellationRequested();
-            if (!IsSafeToRetry)
-            {
-                end = connection.RequestTimeout;
-                timeout.CancelAfter(Until(end));
-            }
-
-            _wasSent = true;
-            var reply = send(member, new CallOptions(headers, cancellationToken: timeout.Token));
-            if (!reply.IsCompleted)
-            {
-                timeout.CancelAfter(Until(end));
-            }
-
-            return await reply.ConfigureAwait(false);
+            timeout.CancelAfter(Until(_attemptEnd));
         }
-        catch (OperationCanceledException e)
+
+        return headers;
+    }
+
+    private Task<T> Send(Endpoint member, Metadata headers, CancellationTokenSource timeout)
+    {
+        timeout.Token.ThrowIfCancellationRequested();
+        if (!IsSafeToRetry)
         {
-            throw new RpcException(new Status(StatusCode.Cancelled, e.Message));
+            _attemptEnd = connection.RequestTimeout;
+            timeout.CancelAfter(Until(_attemptEnd));
         }
-        finally
+
+        _wasSent = true;
+        var reply = send(member, new CallOptions(headers, cancellationToken: timeout.Token));
+        if (!reply.IsCompleted)
         {
-            if (timeout.IsCancellationRequested)
+            timeout.CancelAfter(Until(_attemptEnd));
+        }
+
+        return reply;
+    }
+
+    /// <summary>Completes when the next attempt may begin, or throws the error of the request.</summary>
+    private async Task WaitToRetryAsync(
+        Endpoint member,
+        Failure failure,
+        int attempt,
+        CancellationToken cancellationToken
+    )
+    {
+        if (failure.Error == StoreError.Unavailable)
+        {
+            connection.FailOver(member);
+
+            // If the caller canceled the attempt, the member may be healthy, so do not log or count an outage.
+            if (!cancellationToken.IsCancellationRequested)
             {
-                _attemptTimeout *= 2;
-                _hasTimedOut = end == connection.RequestTimeout;
+                connection.OnUnavailable(member, failure);
             }
+        }
+
+        // Keep the more useful error. If one member answered "no leader", the caller should see that, and not that the
+        // next member was down or that the deadline cut the last attempt short.
+        var hidesCause =
+            failure.IsConnectionFailure
+            && _failureToReport is { Error: StoreError.Unavailable, IsConnectionFailure: false };
+        if (_failureToReport is null || !(IsPastDeadline || hidesCause))
+        {
+            _failureToReport = failure;
+        }
+
+        RecordOutcome(failure);
+        cancellationToken.ThrowIfCancellationRequested();
+        ThrowIfAllUnreachable(member, failure);
+        var shouldRetry = PrepareRetry(failure);
+        if (shouldRetry)
+        {
+            var (pause, left) = (Backoff(attempt), Until(connection.RequestTimeout));
+            _hasTimedOut |= pause >= left;
+            await Task.Delay(pause < left ? pause : left, cancellationToken)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        cancellationToken.ThrowIfCancellationRequested();
+        if (!shouldRetry || IsPastDeadline)
+        {
+            connection.ThrowIfDisposed();
+            throw _failureToReport.ToException(name, _outcome);
         }
     }
 

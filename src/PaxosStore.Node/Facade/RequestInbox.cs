@@ -48,10 +48,29 @@ internal sealed class RequestInbox
     /// <summary>Returns a read whose barrier the facade has not requested yet.</summary>
     public PendingRead SubmitRead()
     {
+        if (Volatile.Read(ref _nextRead) is { } waiting)
+        {
+            return waiting;
+        }
+
         var created = new PendingRead();
-        var read = Interlocked.CompareExchange(ref _nextRead, created, null) ?? created;
-        Signal();
-        return read;
+        if (Interlocked.CompareExchange(ref _nextRead, created, null) is { } other)
+        {
+            return other;
+        }
+
+        // A barrier releases many callers into the thread pool at once. If the first of them signalled now, its next
+        // read would get a round of its own, and the others would wait for that round before theirs.
+        if (ThreadPool.PendingWorkItemCount > Environment.ProcessorCount)
+        {
+            ThreadPool.UnsafeQueueUserWorkItem(static inbox => inbox.Signal(), this, preferLocal: false);
+        }
+        else
+        {
+            Signal();
+        }
+
+        return created;
     }
 
     /// <summary>Resets the signal before <see cref="Drain"/>, so that the next request signals again.</summary>

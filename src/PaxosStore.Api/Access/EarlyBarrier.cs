@@ -1,0 +1,21 @@
+using System.Diagnostics;
+using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
+
+namespace PaxosStore.Api.Common;
+
+/// <summary>
+/// The barrier of one linearizable read, which a caller in this process has requested before its call. It is as good as
+/// one that the call requests, because the caller had begun its read by then.
+/// </summary>
+internal sealed class EarlyBarrier(IKvStore store, CancellationToken cancellation)
+{
+    /// <summary>Gets the store that was asked. A restart of the member replaces it.</summary>
+    public IKvStore Store => store;
+
+    /// <summary>Gets the timestamp at which the read has begun.</summary>
+    public long RequestedAt { get; } = Stopwatch.GetTimestamp();
+
+    /// <inheritdoc cref="IKvStore.ReadAsync(ReadConsistency, CancellationToken)"/>
+    public Task<KvView> View { get; } = store.ReadAsync(ReadConsistency.Linearizable, cancellation).AsTask();
+}
