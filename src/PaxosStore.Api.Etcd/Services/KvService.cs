@@ -42,8 +42,9 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
     {
         RequestChecks.Check(request);
         var op = ToKv.ConvertOp(request);
-        var view = await ReadAsync(op, request.Serializable, context);
-        var selection = await context.Store().Account.SelectAsync(view, op, context.CancellationToken);
+        var (view, selection) = await context
+            .Store()
+            .SelectKeysAsync(op, request.Serializable, context.CancellationToken);
         _ranges.Add(1);
         return FromKv.ToReply(selection, headers.At(view));
     }
@@ -63,9 +64,10 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
         var account = context.Store().Account;
         await account.AdmitAsync(context.Method, context.CancellationToken);
         var op = ToKv.ConvertOp(request);
-        var view = await ReadAsync(op, request.Serializable, context);
+        var (view, (kvs, more, count)) = await context
+            .Store()
+            .SelectKeysAsync(op, request.Serializable, context.CancellationToken);
         var header = headers.At(view);
-        var (kvs, more, count) = await account.SelectAsync(view, op, context.CancellationToken);
         _ranges.Add(1);
 
         account.Memory.KeepRead();
@@ -132,7 +134,7 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
 
     private async ValueTask<EtcdReply> EvaluateAsync(TxnOp op, bool serializable, ServerCallContext context)
     {
-        var view = await ReadAsync(op, serializable, context);
+        var view = await context.Store().ReadKeysAsync(op, serializable, context.CancellationToken);
         var outcome = await context.Store().Account.EvaluateAsync(view, op, context.CancellationToken);
         CountRanges(outcome);
         return FromKv.ToReply(outcome, headers.At(view));
@@ -182,7 +184,4 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
             _ranges.Add(1);
         }
     }
-
-    private static ValueTask<KvView> ReadAsync(KvOp op, bool serializable, ServerCallContext context) =>
-        context.Store().ReadKeysAsync(op, serializable, context.CancellationToken);
 }

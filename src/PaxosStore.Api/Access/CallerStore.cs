@@ -239,30 +239,8 @@ internal sealed class CallerStore(
     /// </exception>
     internal async ValueTask<CallerView> ReadAsync(ReadConsistency consistency, CancellationToken cancellation)
     {
-        await gate.PassAsync(StartupGate.MaxHold, cancellation);
-        var isFresh = consistency == ReadConsistency.Linearizable;
-        var view =
-            isFresh && Barrier is { } early ? await early.View : await store.ReadAsync(consistency, cancellation);
-        var seen = await IdentifyAsync(view, isFresh, cancellation);
-
-        // Wait for the caller's turn after the linearizable read, not before it. One confirmation by the leader
-        // releases many reads at once, and fair scheduling needs their users, which are known only now. A stream waits
-        // for memory later, before each of its reads.
-        var turn = account.IsHandler
-            ? account.WaitToReadAsync(cancellation)
-            : account.Clock.TakeTurnAsync(cancellation);
-        var waits = !turn.IsCompleted;
-        await turn;
-        if (waits)
-        {
-            // Take a new view. During the wait, garbage collection may have deleted values that the old one refers to.
-            seen = await IdentifyAsync(store.View, isFresh, cancellation);
-        }
-
-        return seen with
-        {
-            View = account.Meter(seen.View),
-        };
+        var seen = await ReadUnmeteredAsync(consistency, cancellation);
+        return seen with { View = account.Meter(seen.View) };
     }
 
     /// <summary>Returns a linearizable view after authorizing <paramref name="op"/> against it.</summary>
@@ -281,16 +259,27 @@ internal sealed class CallerStore(
     /// </summary>
     internal async ValueTask<KvView> ReadKeysAsync(KvOp op, bool serializable, CancellationToken cancellation)
     {
-        var consistency = serializable ? ReadConsistency.Serializable : ReadConsistency.Linearizable;
-        var seen = await ReadAsync(consistency, cancellation);
-        seen.Demand(op);
-        if (seen.View.Cluster.IsSuspended && !serializable)
-        {
-            throw new KvException(KvErrorCode.Suspended);
-        }
+        var seen = await ReadUnmeteredAsync(GetConsistency(serializable), cancellation);
+        DemandKeys(seen, op, serializable);
+        return account.Meter(seen.View);
+    }
 
-        var isCorrupt = seen.View.Alarms.Count > 0 && seen.View.HasAlarm(AlarmKind.Corrupt);
-        return isCorrupt && !serializable ? throw new KvException(KvErrorCode.Corrupt) : seen.View;
+    /// <summary>
+    /// Like <see cref="ReadKeysAsync"/>, and selects the keys for a reply that is streamed. Only a sort by value loads
+    /// values here. Use the view only for the reply's header, because nobody pays for its reads.
+    /// </summary>
+    internal async ValueTask<(KvView View, KeySelection Keys)> SelectKeysAsync(
+        RangeOp op,
+        bool serializable,
+        CancellationToken cancellation
+    )
+    {
+        var seen = await ReadUnmeteredAsync(GetConsistency(serializable), cancellation);
+        DemandKeys(seen, op, serializable);
+        var keys = op.SortsByValue()
+            ? (KeySelection)await account.LoadAsync(account.Meter(seen.View).SelectUnsorted(op), cancellation)
+            : seen.View.Select(op, account);
+        return (seen.View, keys);
     }
 
     /// <summary>Records a refused password. It leaves out an unknown name, which may be a password.</summary>
@@ -333,6 +322,48 @@ internal sealed class CallerStore(
         return auth.Refresh(user) is { } current
             ? auth.Check(current, Access.Read, range)
             : KvErrorCode.PermissionDenied;
+    }
+
+    private static ReadConsistency GetConsistency(bool serializable) =>
+        serializable ? ReadConsistency.Serializable : ReadConsistency.Linearizable;
+
+    private static void DemandKeys(CallerView seen, KvOp op, bool serializable)
+    {
+        seen.Demand(op);
+        if (seen.View.Cluster.IsSuspended && !serializable)
+        {
+            throw new KvException(KvErrorCode.Suspended);
+        }
+
+        if (!serializable && seen.View.Alarms.Count > 0 && seen.View.HasAlarm(AlarmKind.Corrupt))
+        {
+            throw new KvException(KvErrorCode.Corrupt);
+        }
+    }
+
+    private async ValueTask<CallerView> ReadUnmeteredAsync(ReadConsistency consistency, CancellationToken cancellation)
+    {
+        await gate.PassAsync(StartupGate.MaxHold, cancellation);
+        var isFresh = consistency == ReadConsistency.Linearizable;
+        var view =
+            isFresh && Barrier is { } early ? await early.View : await store.ReadAsync(consistency, cancellation);
+        var seen = await IdentifyAsync(view, isFresh, cancellation);
+
+        // Wait for the caller's turn after the linearizable read, not before it. One confirmation by the leader
+        // releases many reads at once, and fair scheduling needs their users, which are known only now. A stream waits
+        // for memory later, before each of its reads.
+        var turn = account.IsHandler
+            ? account.WaitToReadAsync(cancellation)
+            : account.Clock.TakeTurnAsync(cancellation);
+        var waits = !turn.IsCompleted;
+        await turn;
+        if (waits)
+        {
+            // Take a new view. During the wait, garbage collection may have deleted values that the old one refers to.
+            seen = await IdentifyAsync(store.View, isFresh, cancellation);
+        }
+
+        return seen;
     }
 
     /// <summary>

@@ -11,14 +11,6 @@ internal static class ValueReads
     // A comparison holds only this many bytes of its values at a time.
     private const int ComparedBytesPerRead = 1 << 20;
 
-    /// <summary>Selects keys for a reply that is streamed. Only a sort by value loads values here.</summary>
-    public static ValueTask<KeySelection> SelectAsync(
-        this RequestAccount account,
-        KvView view,
-        RangeOp op,
-        CancellationToken cancellation
-    ) => op.SortsByValue() ? account.SortByValueAsync(view, op, cancellation) : new(view.Select(op));
-
     /// <summary>Evaluates a transaction that only reads, for a reply that is streamed.</summary>
     public static async ValueTask<TxnResult> EvaluateAsync(
         this RequestAccount account,
@@ -68,13 +60,6 @@ internal static class ValueReads
             return command;
         }
     }
-
-    private static async ValueTask<KeySelection> SortByValueAsync(
-        this RequestAccount account,
-        KvView view,
-        RangeOp op,
-        CancellationToken cancellation
-    ) => (KeySelection)await account.LoadAsync(view.SelectUnsorted(op), cancellation);
 
     /// <summary>Returns a plan that stays charged until the request ends, or null if none is needed.</summary>
     private static async ValueTask<ComparisonPlan?> PlanAsync(

@@ -1,5 +1,6 @@
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Kv.Keys;
@@ -15,7 +16,11 @@ public static class KvViewExtensions
     public static RangeResult Range(this KvView view, RangeOp op) => view.Reader.Range(op);
 
     /// <summary>Like <see cref="Range"/>, for a reply that is streamed.</summary>
-    public static KeySelection Select(this KvView view, RangeOp op) => view.Reader.Select(op);
+    /// <param name="view">The state.</param>
+    /// <param name="op">The range.</param>
+    /// <param name="budget">Pays for the read in place of the view's own, which saves a copy of the view.</param>
+    public static KeySelection Select(this KvView view, RangeOp op, IReadBudget? budget = null) =>
+        (budget is null ? view.Reader : view.Reader with { Budget = budget }).Select(op);
 
     /// <summary>Evaluates a read-only transaction whose ranges each return a <see cref="KeySelection"/>.</summary>
     /// <exception cref="KvException">See <see cref="Range"/>.</exception>

@@ -1,8 +1,8 @@
 namespace PaxosStore.Node.Disk.Storage;
 
 /// <summary>
-/// Decides what a filling disk gives up, from facts alone and on any thread. <c>docs/design/storage.md</c> explains the
-/// rules with an example.
+/// Decides what a filling disk gives up, from facts alone and on any thread. <c>docs/reference/storage.md</c> explains
+/// the rules with an example.
 /// </summary>
 internal static class DiskLimits
 {
