@@ -13,10 +13,6 @@ internal sealed partial class AclLinks(KvView view, string datacenter)
 {
     private readonly CatalogView _records = new(view);
 
-    // Caches the policies by ID. A list of tokens names the same policies many times, and each lookup would decode all
-    // of a policy's rules.
-    private readonly Dictionary<string, AclLink?> _policies = [];
-
     internal static bool IsIdentityName(string name) => IdentityName().IsMatch(name);
 
     internal ImmutableArray<string> ResolvePolicies(AclLink[] links) =>
@@ -137,16 +133,8 @@ internal sealed partial class AclLinks(KvView view, string datacenter)
             .. TokenRoles.FindStoreRoles(view, token).Select(name => new AclLink { ID = name, Name = name }),
         ];
 
-    private AclLink? DescribePolicy(string id)
-    {
-        if (!_policies.TryGetValue(id, out var link))
-        {
-            var policy = _records.Policy(id)?.Record;
-            _policies[id] = link = policy is null ? null : new AclLink { ID = policy.Id, Name = policy.Name };
-        }
-
-        return link;
-    }
+    private AclLink? DescribePolicy(string id) =>
+        _records.PolicyLink(id) is { } policy ? new AclLink { ID = policy.Id, Name = policy.Name } : null;
 
     private IEnumerable<AclRole> RolesOf(AclToken token) =>
         token.RoleIds().Select(id => _records.Role(id)?.Record).OfType<AclRole>();

@@ -11,8 +11,13 @@ using PaxosStore.Kv.Primitives;
 namespace PaxosStore.Api.Consul.Acl;
 
 /// <summary><c>/v1/acl/token</c>: tokens. As in Consul, only a caller with <c>acl = "write"</c> sees secrets.</summary>
-internal sealed class AclTokenEndpoint(AclStore acl, ConsulStore store, ConsulOptions options, TimeProvider time)
-    : IConsulEndpoint
+internal sealed class AclTokenEndpoint(
+    AclStore acl,
+    ConsulStore store,
+    CatalogIndex index,
+    ConsulOptions options,
+    TimeProvider time
+) : IConsulEndpoint
 {
     // Stands in for the anonymous token until the first ACL command stores it.
     private static readonly Recorded<AclToken> UnusedAnonymous = new(
@@ -58,16 +63,18 @@ internal sealed class AclTokenEndpoint(AclStore acl, ConsulStore store, ConsulOp
     private TokenInfo[] List(ConsulCall call, CallerView state)
     {
         var links = new AclLinks(state.View, options.Datacenter);
-        var records = new CatalogView(state.View);
-        var tokens = records.Token(AclToken.Anonymous.Accessor) is null ? [UnusedAnonymous] : records.Tokens;
+        var records = new CatalogView(state.View, index);
+        var tokens =
+            records.Token(AclToken.Anonymous.Accessor) is null ? [UnusedAnonymous]
+            : call.Parameter("policy") is { Length: > 0 } policy ? records.TokensWithPolicy(policy)
+            : records.Tokens;
         return
         [
             .. tokens
                 .Where(token => !token.Record.HasExpired(NowUnixMs))
-                // A description decodes each policy, so drop most tokens before. It also omits the deleted policies.
-                .Where(token => call.Selects("policy", token.Record.Policies))
                 .Select(token => links.Describe(token, state.CanReadSecretOf(token.Record)))
-                .Where(token => call.Selects("policy", token.Policies.Select(policy => policy.ID)))
+                // A description omits the deleted policies.
+                .Where(token => call.Selects("policy", token.Policies.Select(link => link.ID)))
                 .Where(token => call.Selects("role", token.Roles.Select(role => role.ID)))
                 .Where(token => call.Selects("servicename", token.ServiceIdentities.Select(id => id.ServiceName)))
                 .Where(token => call.Selects("authmethod", [token.AuthMethod])),

@@ -23,21 +23,16 @@ internal sealed class HostNode(
 
     public string Name => name;
 
-    public IEnumerable<HealthCheck> Checks =>
-        from check in _state.Checks.Values.Select(check => check.Record)
-        let service = _state.FindService(check.ServiceId)?.Record
-        where service is null ? rights.Allows(AclResource.Node, name) : rights.Allows(AclResource.Service, service.Name)
-        let record = check with
-        {
-            Node = name,
-            ServiceName = service?.Name ?? "",
-        }
-        select HealthCheck.From(new(record, CreateRevision: 0, ModRevision: 0), service?.Tags ?? []);
+    public IEnumerable<HealthCheck> Checks => Describe(_state.Checks.Values.Select(check => check.Record));
 
-    public IEnumerable<CatalogService> ServicesWhere(Func<CatalogService, bool> selects) =>
-        _state
-            .Services.Values.Select(service => service.Record)
-            .Where(service => selects(service) && rights.Allows(AclResource.Service, service.Name));
+    public IEnumerable<CatalogService> Services => AllServices.Where(CanRead);
+
+    private IEnumerable<CatalogService> AllServices => _state.Services.Values.Select(service => service.Record);
+
+    public IEnumerable<HealthCheck> ChecksOf(string serviceId) => Describe(_state.ChecksOf(serviceId));
+
+    public IEnumerable<CatalogService> ServicesNamed(string serviceName) =>
+        AllServices.Where(service => service.Name == serviceName && CanRead(service));
 
     public CatalogService? FindService(string id, Access access = Access.Read) => Demand(_state, id, access);
 
@@ -128,6 +123,19 @@ internal sealed class HostNode(
             await writer.FlushAsync(aborted);
         }
     }
+
+    private bool CanRead(CatalogService service) => rights.Allows(AclResource.Service, service.Name);
+
+    private IEnumerable<HealthCheck> Describe(IEnumerable<CatalogCheck> checks) =>
+        from check in checks
+        let service = _state.FindService(check.ServiceId)?.Record
+        where service is null ? rights.Allows(AclResource.Node, name) : CanRead(service)
+        let record = check with
+        {
+            Node = name,
+            ServiceName = service?.Name ?? "",
+        }
+        select HealthCheck.From(new(record, CreateRevision: 0, ModRevision: 0), service?.Tags ?? []);
 
     /// <summary>Returns a service after checking the access to it. A missing one needs no permission.</summary>
     private CatalogService? Demand(HostState state, string serviceId, Access access)

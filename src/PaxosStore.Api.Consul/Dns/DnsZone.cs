@@ -52,11 +52,10 @@ internal sealed class DnsZone(
             return null;
         }
 
-        var nodes = catalog
-            .Nodes.Where(node => address.Equals(GoSyntax.ParseIP(node.Record.Address)))
-            .Select(node => NameOf(node.Record.Name, "node"));
+        var nodes = catalog.NodesAt(address).Select(node => NameOf(node.Record.Name, "node"));
         var services = catalog
-            .ScannedServices.Where(service => address.Equals(GoSyntax.ParseIP(service.Record.Address)))
+            .ScannedServices.Where(service => service.Record.Address.Length > 0)
+            .Where(service => address.Equals(GoSyntax.ParseIP(service.Record.Address)))
             .Select(service => NameOf(service.Record.Name, "service"));
         return nodes
             .Concat(services)

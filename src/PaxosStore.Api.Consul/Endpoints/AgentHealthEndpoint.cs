@@ -27,7 +27,7 @@ internal sealed class AgentHealthEndpoint(IClientNodes nodes) : IConsulEndpoint
         var node = await nodes.ReadAsync(call);
         if (node.FindService(call.Argument) is { } service)
         {
-            var health = Describe(node, service, ListChecks(node));
+            var health = Describe(node, service, ListChecks(node, serviceId: ""));
             await WriteAsync(call, health.AggregatedStatus, health);
             return;
         }
@@ -54,27 +54,25 @@ internal sealed class AgentHealthEndpoint(IClientNodes nodes) : IConsulEndpoint
         }
 
         var node = await nodes.ReadAsync(call);
-        var checks = ListChecks(node);
-        var instances = node.ServicesWhere(service => service.Name == name)
-            .Select(service => Describe(node, service, checks))
-            .ToArray();
+
+        // Each instance repeats the checks of the node, so all instances share these objects.
+        var nodeChecks = ListChecks(node, serviceId: "");
+        var instances = node.ServicesNamed(name).Select(service => Describe(node, service, nodeChecks)).ToArray();
         await WriteAsync(call, instances.Max(instance => (AggregatedStatus?)instance.AggregatedStatus), instances);
     }
 
-    /// <summary>Each instance repeats the checks of the node, so all instances share these objects.</summary>
-    private static List<ShownCheck> ListChecks(IClientNode node) =>
+    private static List<ShownCheck> ListChecks(IClientNode node, string serviceId) =>
         [
-            .. node.Checks.Select(check => new ShownCheck(
-                new AgentHealthCheck(check),
-                IsMaintenance: check.Type == EnumNames.Format(CheckKind.Maintenance)
-            )),
+            .. node.ChecksOf(serviceId)
+                .Select(check => new ShownCheck(
+                    new AgentHealthCheck(check),
+                    IsMaintenance: check.Type == EnumNames.Format(CheckKind.Maintenance)
+                )),
         ];
 
-    private static AgentServiceHealth Describe(IClientNode node, CatalogService service, List<ShownCheck> all)
+    private static AgentServiceHealth Describe(IClientNode node, CatalogService service, List<ShownCheck> nodeChecks)
     {
-        var checks = all.FindAll(shown =>
-            shown.Check.ServiceID.Length == 0 || ConsulNames.AreEqual(shown.Check.ServiceID, service.Id)
-        );
+        var checks = nodeChecks.Concat(ListChecks(node, service.Id)).OrderByName(shown => shown.Check.CheckID).ToList();
 
         // The checks of the node count even if the client may not read them.
         var status = checks.Any(shown => shown.IsMaintenance)

@@ -21,7 +21,7 @@ internal sealed class AgentServiceEndpoint(IClientNodes nodes) : IConsulEndpoint
     {
         var node = await nodes.ReadAsync(call);
         var filter = call.Filter<AgentService>();
-        var services = node.ServicesWhere(_ => true).Select(service => new AgentService(service)).Where(filter);
+        var services = node.Services.Select(service => new AgentService(service)).Where(filter);
         await call.WriteJsonAsync(services.ToDictionary(service => service.ID));
     }
 

@@ -82,7 +82,9 @@ internal sealed class CatalogEndpoint(ConsulStore store, ClientNodes nodes, Cons
         return store.QueryAsync(call, CatalogTopic.Services, catalog =>
             MergeTags(
                 catalog,
-                catalog.ScannedServices.Where(service => !isFiltered || IsSelected(catalog, catalog.Describe(service)))
+                isFiltered
+                    ? catalog.ScannedServices.Where(service => IsSelected(catalog, catalog.Describe(service)))
+                    : catalog.SampledServices
             )
         );
 

@@ -36,11 +36,15 @@ internal sealed class HealthEndpoint(ConsulStore store, ClientNodes nodes) : ICo
     private Task ListServiceChecksAsync(ConsulCall call)
     {
         var service = call.RequireArgument("Missing service name");
+        var hasNodeMeta = call.Has("node-meta");
         return QueryChecksAsync(call, CatalogTopic.Health(service), catalog =>
             catalog
-                .HealthOf(service)
-                .Where(entry => call.MatchesNodeMeta(entry.Node.Meta))
-                .SelectMany(entry => entry.Checks.Where(check => check.ServiceID.Length > 0))
+                .InstancesOf(service)
+                .Select(instance => instance.Record)
+                .Where(instance =>
+                    !hasNodeMeta || call.MatchesNodeMeta(catalog.FindAnyNode(instance.Node)!.Record.Meta)
+                )
+                .SelectMany(catalog.DescribeChecks)
                 .OrderByName(check => $"{check.Node}\0{check.CheckID}")
         );
     }

@@ -26,7 +26,7 @@ internal sealed class UiEndpoint(ConsulStore store) : IConsulEndpoint
     private static ServiceSummary[] ListServices(ConsulCatalog catalog)
     {
         var names = catalog
-            .ScannedServices.Select(service => service.Record.Name)
+            .SampledServices.Select(service => service.Record.Name)
             .Distinct(StringComparer.OrdinalIgnoreCase);
         var services = names.SelectMany(name => catalog.HealthOf(name)).GroupBy(entry => entry.Service.Service);
         return [.. services.OrderBy(instances => instances.Key, StringComparer.Ordinal).Select(Summarize)];

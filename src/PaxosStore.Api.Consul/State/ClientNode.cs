@@ -20,21 +20,21 @@ internal sealed class ClientNode(
 {
     public string Name => node.Name;
 
-    public IEnumerable<HealthCheck> Checks =>
-        catalog
-            .Records.ChecksWhere(Name, check =>
-                catalog.CanRead(check) && !check.IsAgentLease() && !MemberLease.Is(check)
-            )
-            .Select(check =>
-                catalog.Describe(
-                    new Recorded<CatalogCheck>(outputs.WithLatest(check), CreateRevision: 0, ModRevision: 0)
-                )
-            );
+    public IEnumerable<HealthCheck> Checks => catalog.Records.ChecksWhere(Name, IsShown).Select(Describe);
 
-    public IEnumerable<CatalogService> ServicesWhere(Func<CatalogService, bool> selects) =>
-        catalog
-            .Records.ServicesWhere(Name, service => selects(service) && catalog.CanRead(service))
-            .Select(service => service.Record);
+    public IEnumerable<CatalogService> Services =>
+        catalog.Records.ServicesWhere(Name, catalog.CanRead).Select(service => service.Record);
+
+    public IEnumerable<HealthCheck> ChecksOf(string serviceId) =>
+        catalog.Records.ChecksOf(Name, serviceId).Where(check => IsShown(check.Record)).Select(Describe);
+
+    public IEnumerable<CatalogService> ServicesNamed(string serviceName) =>
+        catalog.CanRead(AclResource.Service, serviceName)
+            ? catalog
+                .Records.InstancesOn(Name, serviceName)
+                .Select(found => found.Record)
+                .Where(found => found.Name == serviceName)
+            : [];
 
     public CatalogService? FindService(string id, Access access = Access.Read)
     {
@@ -125,6 +125,12 @@ internal sealed class ClientNode(
         await ExecuteAsync(new CheckStatusCommand(Name, id, status, written, Definition: 0));
         outputs.Remember(stored, output);
     }
+
+    private bool IsShown(CatalogCheck check) =>
+        catalog.CanRead(check) && !check.IsAgentLease() && !MemberLease.Is(check);
+
+    private HealthCheck Describe(Recorded<CatalogCheck> check) =>
+        catalog.Describe(new Recorded<CatalogCheck>(outputs.WithLatest(check), CreateRevision: 0, ModRevision: 0));
 
     private async Task ExecuteAsync(KvCommand command)
     {

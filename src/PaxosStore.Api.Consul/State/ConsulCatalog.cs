@@ -1,3 +1,5 @@
+using System.Net;
+using System.Net.Sockets;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
@@ -50,6 +52,10 @@ internal sealed class ConsulCatalog(
     /// <inheritdoc cref="CatalogView.ScanServices"/>
     internal IEnumerable<Recorded<CatalogService>> ScannedServices =>
         Records.ScanServices().Concat(ServerServices).Where(service => CanRead(service.Record));
+
+    /// <inheritdoc cref="CatalogView.SampleServices"/>
+    internal IEnumerable<Recorded<CatalogService>> SampledServices =>
+        Records.SampleServices().Concat(ServerServices).Where(service => CanRead(service.Record));
 
     private IEnumerable<Recorded<CatalogService>> ServerServices =>
         _servers
@@ -124,6 +130,16 @@ internal sealed class ConsulCatalog(
                 .Where(node => node.Record.Meta.GetValueOrDefault(key) == value)
             : Nodes;
 
+    /// <summary>Returns the nodes at an address. The index has texts, and an IPv6 address has many of those.</summary>
+    internal IEnumerable<Recorded<CatalogNode>> NodesAt(IPAddress address)
+    {
+        var candidates =
+            address.AddressFamily == AddressFamily.InterNetwork
+                ? FindNodes(Records.NodesAt(address.ToString()).Select(node => node.Record.Name))
+                : Nodes;
+        return candidates.Where(node => address.Equals(GoSyntax.ParseIP(node.Record.Address)));
+    }
+
     /// <summary>Returns the nodes that may have a check with a status. Nearly all have one that passes.</summary>
     internal IEnumerable<Recorded<CatalogNode>> NodesWithStatus(CheckStatus status) =>
         FindNodes(Records.ChecksWithStatus(status).Select(check => check.Record.Node));
@@ -158,11 +174,15 @@ internal sealed class ConsulCatalog(
             var nodeChecks = WithSerfHealth(node, Records.ChecksOf(instances.Key, "")).Select(Describe).ToList();
             foreach (var instance in instances)
             {
-                var checks = ChecksOf(instance.Record).Select(check => HealthCheck.From(check, instance.Record.Tags));
+                var checks = DescribeChecks(instance.Record);
                 yield return new ServiceEntry(nodeInfo, NodeService.From(instance), [.. nodeChecks, .. checks]);
             }
         }
     }
+
+    /// <summary>Returns the checks of an instance, without those of its node.</summary>
+    internal IEnumerable<HealthCheck> DescribeChecks(CatalogService instance) =>
+        ChecksOf(instance).Select(check => HealthCheck.From(check, instance.Tags));
 
     /// <summary>Returns the checks of a node and of its services.</summary>
     internal IEnumerable<Recorded<CatalogCheck>> ChecksOf(Recorded<CatalogNode> node) =>

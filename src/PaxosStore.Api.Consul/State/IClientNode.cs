@@ -24,7 +24,13 @@ internal interface IClientNode
     /// <summary>Gets the checks of the node and its services. An agent shows them without indexes.</summary>
     IEnumerable<HealthCheck> Checks { get; }
 
-    IEnumerable<CatalogService> ServicesWhere(Func<CatalogService, bool> selects);
+    IEnumerable<CatalogService> Services { get; }
+
+    /// <summary>Returns those <see cref="Checks"/> that belong to a service, or to the node for an empty ID.</summary>
+    IEnumerable<HealthCheck> ChecksOf(string serviceId);
+
+    /// <summary>Returns those <see cref="Services"/> that have exactly this name.</summary>
+    IEnumerable<CatalogService> ServicesNamed(string serviceName);
 
     /// <summary>Returns a service, or null. It throws if the client lacks the permission for that service.</summary>
     CatalogService? FindService(string id, Access access = Access.Read);

@@ -16,7 +16,7 @@ public sealed class CatalogReport
     internal CatalogReport(ConsulCatalog catalog, string search, string? selected)
     {
         var services = catalog
-            .ScannedServices.Select(service => service.Record.Name)
+            .SampledServices.Select(service => service.Record.Name)
             .Distinct(StringComparer.OrdinalIgnoreCase)
             .Where(name => name.Contains(search, StringComparison.OrdinalIgnoreCase))
             .Select(name => Summarize(name, [.. catalog.HealthOf(name).Select(instance => instance.Status)]))

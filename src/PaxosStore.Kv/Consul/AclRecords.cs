@@ -82,6 +82,9 @@ public sealed record AclPolicy(string Id, string Name, string Description, strin
             Datacenters = reader.Texts(),
         };
 
+    /// <summary>Reads only the first two fields.</summary>
+    internal static (string Id, string Name) ReadLink(ref ByteReader reader) => (reader.Text(), reader.Text());
+
     internal void Write(ByteWriter writer)
     {
         writer.Text(Id).Text(Name).Text(Description).Text(Source);

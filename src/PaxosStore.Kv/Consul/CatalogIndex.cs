@@ -34,13 +34,17 @@ public sealed class CatalogIndex(MemoryAccount account) : IDisposable
     /// <param name="table">The table.</param>
     /// <param name="question">A name that only this condition has.</param>
     /// <param name="candidates">Returns all records that may match, in the order of their keys.</param>
-    /// <param name="matches">The condition. It must depend on nothing but the record.</param>
+    /// <param name="matches">The condition.</param>
+    /// <param name="isPerRecord">
+    /// Whether the condition depends on nothing but the record. If not, any change of the table needs a new scan.
+    /// </param>
     internal IEnumerable<KeyVersion> Find(
         KvView view,
         byte table,
         string question,
         Func<IEnumerable<KeyVersion>> candidates,
-        Func<KeyVersion, bool> matches
+        Func<KeyVersion, bool> matches,
+        bool isPerRecord = true
     )
     {
         var range = KeyRange.Prefix(CatalogKeys.Of(table));
@@ -51,11 +55,15 @@ public sealed class CatalogIndex(MemoryAccount account) : IDisposable
         var known = answers.Find(question) is { } last && last.Incarnation == view.Cluster.Incarnation ? last : null;
         if (known is not null && known.Revision <= view.Revision && changedAt <= known.Revision)
         {
-            return FindLive(view, known.Keys);
+            // A compaction hides a delete. The deleted record may have been the reason why another one did not match.
+            if (isPerRecord || FindLive(view, known.Keys).Count() == known.Keys.Length)
+            {
+                return FindLive(view, known.Keys);
+            }
         }
 
         var versions =
-            known is null || known.Revision > view.Revision
+            known is null || known.Revision > view.Revision || !isPerRecord
                 ? candidates()
                 : FindLive(view, known.Keys)
                     .Where(version => version.ModRevision <= known.Revision)

@@ -125,6 +125,26 @@ public sealed class CatalogView(KvView view, CatalogIndex? index = null)
             ? FromStart(builtIn)
             : Find(CatalogKeys.Of(CatalogKeys.Policies, id), AclPolicy.Read);
 
+    /// <summary>Returns the ID and the name of an ACL policy, or null. It decodes none of the rules.</summary>
+    public (string Id, string Name)? PolicyLink(string id)
+    {
+        if (AclPolicy.FindBuiltIn(id) is { } builtIn)
+        {
+            return (builtIn.Id, builtIn.Name);
+        }
+
+        if (view.Find(CatalogKeys.Of(CatalogKeys.Policies, id)) is not { } version)
+        {
+            return null;
+        }
+
+        var reader = new ByteReader(version.Value.Read());
+        var link = AclPolicy.ReadLink(ref reader);
+        Keep(link.Id);
+        Keep(link.Name);
+        return link;
+    }
+
     /// <summary>Returns the ACL policy with the given name, or null.</summary>
     public Recorded<AclPolicy>? PolicyNamed(string name) =>
         AclPolicy.FindBuiltInNamed(name) is { } builtIn
@@ -271,6 +291,34 @@ public sealed class CatalogView(KvView view, CatalogIndex? index = null)
         view.Under(node is null ? CatalogKeys.Of(CatalogKeys.Services) : CatalogKeys.Of(CatalogKeys.Services, node))
             .Select(version => Of(version, CatalogService.Read, keeps: static _ => false, out _));
 
+    /// <summary>
+    /// Like <see cref="ScanServices"/>, but may leave out an instance whose name and tags all occur before it. Until a
+    /// service changes, further readers need no scan.
+    /// </summary>
+    public IEnumerable<Recorded<CatalogService>> SampleServices()
+    {
+        var all = CatalogKeys.Of(CatalogKeys.Services);
+        if (index is null || view.Reader.CountUnder(all) < CatalogIndex.MinRecords)
+        {
+            return ScanServices();
+        }
+
+        var seen = new SeenTags(this);
+        return index
+            .Find(
+                view,
+                CatalogKeys.Services,
+                question: "sample",
+                () => view.Under(all),
+                version => seen.Add(Scan(version).Record),
+                isPerRecord: false
+            )
+            .Select(Scan);
+
+        Recorded<CatalogService> Scan(KeyVersion version) =>
+            Of(version, CatalogService.Read, keeps: static _ => false, out _);
+    }
+
     /// <summary>Charges a string that a reader keeps of a scanned record, with its entry in a set.</summary>
     public void Keep(ReadOnlySpan<char> text) =>
         view.Reader.Budget?.Charge(MemoryFactors.KeptStringBytes + (MemoryFactors.PerDecodedByte * text.Length), 0);
@@ -325,6 +373,16 @@ public sealed class CatalogView(KvView view, CatalogIndex? index = null)
             );
     }
 
+    /// <summary>Returns the instances of a service on one node.</summary>
+    public IEnumerable<Recorded<CatalogService>> InstancesOn(string node, string service)
+    {
+        var prefix = CatalogKeys.Of(CatalogKeys.Instances, service, node);
+        return view.Under(prefix)
+            .Select(version =>
+                Find(CatalogKeys.FromIndexKey(version.Key, prefix, CatalogKeys.Services, node), CatalogService.Read)!
+            );
+    }
+
     /// <summary>Returns the instances of a service that have a tag, ignoring case.</summary>
     public IEnumerable<Recorded<CatalogService>> InstancesWithTag(string service, string tag)
     {
@@ -343,6 +401,16 @@ public sealed class CatalogView(KvView view, CatalogIndex? index = null)
             question: $"status\0{status}",
             CatalogCheck.Read,
             check => check.Status == status
+        );
+
+    /// <summary>Returns the ACL tokens that name a policy, ignoring case. Expired ones are included.</summary>
+    public IEnumerable<Recorded<AclToken>> TokensWithPolicy(string id) =>
+        Search(
+            CatalogKeys.Tokens,
+            CatalogKeys.Of(CatalogKeys.Tokens),
+            question: $"policy\0{id}",
+            AclToken.Read,
+            token => token.Policies.Contains(id, StringComparer.OrdinalIgnoreCase)
         );
 
     /// <summary>Returns the nodes whose metadata has a pair.</summary>

@@ -52,10 +52,36 @@ public sealed class CatalogIndexTests : IDisposable
             if (random.Next(2) == 0)
             {
                 Assert.Equal(Scan(new CatalogView(view)), Search(new CatalogView(view, _index)));
+                Assert.Equal(
+                    ListTags(new CatalogView(view).Services),
+                    ListTags(new CatalogView(view, _index).SampleServices())
+                );
             }
         }
 
         Assert.Equal(150UL, _machine.View.Cluster.RestoreId);
+    }
+
+    [Fact]
+    public void A_sample_keeps_a_tag_whose_first_instance_was_deleted_and_compacted()
+    {
+        Assert.Equal(2, new CatalogView(_machine.View, _index).SampleServices().Count());
+        _machine.Run(new CatalogDeregisterCommand("n0", "", ""));
+        _machine.Run(new WriteCommand(new PutOp("other"u8.ToArray(), default)));
+        _machine.Run(new CompactCommand(_machine.View.Revision));
+
+        Assert.Equal(["web common", "web rare"], ListTags(new CatalogView(_machine.View, _index).SampleServices()));
+    }
+
+    [Fact]
+    public void A_sample_has_all_tags_when_they_are_too_many_to_remember()
+    {
+        _machine.RunAll([.. Enumerable.Range(0, Nodes).Select(node => Register(node, false, $"{node / 2, 2000}"))]);
+
+        Assert.Equal(
+            ListTags(new CatalogView(_machine.View).Services),
+            ListTags(new CatalogView(_machine.View, _index).SampleServices())
+        );
     }
 
     [Fact]
@@ -96,6 +122,9 @@ public sealed class CatalogIndexTests : IDisposable
             .. catalog.Checks.Where(check => check.Record.Status == CheckStatus.Critical).Select(Describe),
             .. catalog.Nodes.Where(node => node.Record.Meta["rack"] == "rare").Select(Describe),
         ];
+
+    private static IEnumerable<string> ListTags(IEnumerable<Recorded<CatalogService>> instances) =>
+        instances.SelectMany(found => found.Record.Tags.Select(tag => $"{found.Record.Name} {tag}")).Distinct();
 
     private static string Describe<T>(Recorded<T> found)
         where T : CatalogItem => $"{typeof(T).Name} {found.Record.NodeName} {found.ModRevision}";

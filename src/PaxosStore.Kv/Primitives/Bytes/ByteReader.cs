@@ -10,6 +10,11 @@ namespace PaxosStore.Kv.Primitives;
 /// </summary>
 internal ref struct ByteReader(ReadOnlyMemory<byte> input)
 {
+    private static readonly ImmutableSortedDictionary<string, string> NoNamedTexts = ImmutableSortedDictionary.Create<
+        string,
+        string
+    >(StringComparer.Ordinal);
+
     private readonly ReadOnlyMemory<byte> _input = input;
     private readonly ReadOnlySpan<byte> _span = input.Span;
     private int _position;
@@ -165,9 +170,15 @@ internal ref struct ByteReader(ReadOnlyMemory<byte> input)
 
     public ImmutableSortedDictionary<string, string> NamedTexts()
     {
-        var texts = ImmutableSortedDictionary.CreateBuilder<string, string>(StringComparer.Ordinal);
+        var remaining = Count();
+        if (remaining == 0)
+        {
+            return NoNamedTexts;
+        }
+
+        var texts = NoNamedTexts.ToBuilder();
         var last = "";
-        for (var remaining = Count(); remaining > 0; remaining--)
+        for (; remaining > 0; remaining--)
         {
             var name = Text();
             if (texts.Count > 0 && string.CompareOrdinal(name, last) <= 0)
