@@ -9,6 +9,9 @@ internal sealed class Comparison(string[] systems, Load[] loads, int valueBytes,
 {
     private const int Members = 3;
 
+    // The runtime optimizes a method in stages, and each stage needs new calls.
+    private const int WarmUpPasses = 4;
+
     private readonly List<Row> _rows = [];
 
     public async Task RunRoundAsync()
@@ -62,10 +65,10 @@ internal sealed class Comparison(string[] systems, Load[] loads, int valueBytes,
     {
         // The first load writes the keys that the readers need, and the runtime optimizes the code during the others.
         var leader = await FindLeaderAsync(members);
-        await leader.RunAsync(new Load("put", loads.Max(load => load.Callers)), valueBytes, warmUp / 4);
-        foreach (var load in loads)
+        await leader.RunAsync(new Load("put", loads.Max(load => load.Callers)), valueBytes, TimeSpan.Zero);
+        foreach (var load in Enumerable.Repeat(loads, WarmUpPasses).SelectMany(pass => pass))
         {
-            await leader.RunAsync(load, valueBytes, warmUp * 3 / 4 / loads.Length);
+            await leader.RunAsync(load, valueBytes, warmUp / WarmUpPasses / loads.Length);
         }
 
         leader = await FindLeaderAsync(members);

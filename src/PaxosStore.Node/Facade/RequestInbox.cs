@@ -27,6 +27,7 @@ internal sealed class RequestInbox
     private readonly Channel<PendingChange> _changes = CreateChannel<PendingChange>(64);
     private IActorRef _facade = ActorRefs.Nobody;
     private int _signalled;
+    private bool _isSignalQueued;
     private int _closed;
 
     // All linearizable reads that the facade has not taken yet share this one, so no caller can fill a queue of reads.
@@ -40,10 +41,25 @@ internal sealed class RequestInbox
     }
 
     /// <exception cref="KvException">Too many writes wait.</exception>
-    public void Submit(PendingWrite write) => Submit(_writes.Writer, write);
+    public void Submit(PendingWrite write)
+    {
+        Add(_writes.Writer, write);
+        if (write.IsRenewal)
+        {
+            Signal();
+        }
+        else
+        {
+            SignalAfterBacklog();
+        }
+    }
 
     /// <exception cref="KvException">Too many changes wait.</exception>
-    public void Submit(PendingChange change) => Submit(_changes.Writer, change);
+    public void Submit(PendingChange change)
+    {
+        Add(_changes.Writer, change);
+        Signal();
+    }
 
     /// <summary>Returns a read whose barrier the facade has not requested yet.</summary>
     public PendingRead SubmitRead()
@@ -59,17 +75,7 @@ internal sealed class RequestInbox
             return other;
         }
 
-        // A barrier releases many callers into the thread pool at once. If the first of them signalled now, its next
-        // read would get a round of its own, and the others would wait for that round before theirs.
-        if (ThreadPool.PendingWorkItemCount > Environment.ProcessorCount)
-        {
-            ThreadPool.UnsafeQueueUserWorkItem(static inbox => inbox.Signal(), this, preferLocal: false);
-        }
-        else
-        {
-            Signal();
-        }
-
+        SignalAfterBacklog();
         return created;
     }
 
@@ -116,13 +122,38 @@ internal sealed class RequestInbox
 
     private static Channel<T> CreateChannel<T>(int capacity) => Channel.CreateBounded<T>(capacity);
 
-    private void Submit<T>(ChannelWriter<T> channel, T item)
+    private static void Add<T>(ChannelWriter<T> channel, T item)
     {
         if (!channel.TryWrite(item))
         {
             throw new KvException(KvErrorCode.Overloaded);
         }
+    }
 
+    /// <summary>
+    /// A slot or a barrier releases many callers into the thread pool at once. If the first of them signalled at once,
+    /// its next request would get a slot or a round of its own, and the others would wait for that before theirs.
+    /// </summary>
+    private void SignalAfterBacklog()
+    {
+        if (Volatile.Read(ref _isSignalQueued))
+        {
+            return;
+        }
+
+        if (ThreadPool.PendingWorkItemCount <= Environment.ProcessorCount)
+        {
+            Signal();
+        }
+        else if (!Interlocked.Exchange(ref _isSignalQueued, true))
+        {
+            ThreadPool.UnsafeQueueUserWorkItem(static inbox => inbox.OnBacklogDone(), this, preferLocal: false);
+        }
+    }
+
+    private void OnBacklogDone()
+    {
+        Interlocked.Exchange(ref _isSignalQueued, false);
         Signal();
     }
 
