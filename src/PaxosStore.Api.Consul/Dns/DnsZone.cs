@@ -52,16 +52,17 @@ internal sealed class DnsZone(
             return null;
         }
 
-        var nodes = catalog.NodesAt(address).Select(node => NameOf(node.Record.Name, "node"));
-        var services = catalog
-            .ScannedServices.Where(service => service.Record.Address.Length > 0)
-            .Where(service => address.Equals(GoSyntax.ParseIP(service.Record.Address)))
-            .Select(service => NameOf(service.Record.Name, "service"));
-        return nodes
-            .Concat(services)
-            .OfType<DomainName>()
-            .Select(target => new PtrRecord(name, 0, target))
-            .FirstOrDefault();
+        // No index has the addresses of services, so they are scanned only if no node has the address.
+        return First(catalog.NodesAt(address).Select(node => NameOf(node.Record.Name, "node")))
+            ?? First(
+                catalog
+                    .ScannedServices.Select(service => service.Record)
+                    .Where(service => service.Address.Length > 0 && address.Equals(GoSyntax.ParseIP(service.Address)))
+                    .Select(service => NameOf(service.Name, "service"))
+            );
+
+        PtrRecord? First(IEnumerable<DomainName?> targets) =>
+            targets.OfType<DomainName>().Select(target => new PtrRecord(name, 0, target)).FirstOrDefault();
     }
 
     internal ZoneRecords GetNameServers()
