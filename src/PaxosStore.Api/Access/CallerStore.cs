@@ -345,8 +345,9 @@ internal sealed class CallerStore(
     {
         await gate.PassAsync(StartupGate.MaxHold, cancellation);
         var isFresh = consistency == ReadConsistency.Linearizable;
-        var view =
-            isFresh && Barrier is { } early ? await early.View : await store.ReadAsync(consistency, cancellation);
+        var view = await (
+            isFresh && Barrier is { } early ? early.ReadAsync() : store.ReadAsync(consistency, cancellation)
+        );
         var seen = await IdentifyAsync(view, isFresh, cancellation);
 
         // Wait for the caller's turn after the linearizable read, not before it. One confirmation by the leader

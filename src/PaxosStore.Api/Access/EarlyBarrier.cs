@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Common;
 
@@ -18,4 +19,16 @@ internal sealed class EarlyBarrier(IKvStore store, CancellationToken cancellatio
 
     /// <inheritdoc cref="IKvStore.ReadAsync(ReadConsistency, CancellationToken)"/>
     public Task<KvView> View { get; } = store.ReadAsync(ReadConsistency.Linearizable, cancellation).AsTask();
+
+    /// <summary>
+    /// Returns the newest view behind the barrier. The call may have waited for its turn since the barrier, and garbage
+    /// collection may have deleted values that the barrier's own view refers to.
+    /// </summary>
+    /// <exception cref="KvException">The barrier has failed.</exception>
+    public async ValueTask<KvView> ReadAsync()
+    {
+        var confirmed = await View;
+        var latest = store.View;
+        return latest.AppliedSlot >= confirmed.AppliedSlot ? latest : confirmed;
+    }
 }

@@ -11,7 +11,10 @@ internal sealed class SeenTags(CatalogView catalog)
     private readonly HashSet<(string Service, string? Tag)> _seen = [];
     private int _characters;
 
-    /// <summary>Remembers an instance, and returns whether it may add anything. A full set takes more for new.</summary>
+    /// <summary>
+    /// Remembers an instance, and returns whether it has a new name or tag. Those that a full set could not remember
+    /// count as new again.
+    /// </summary>
     public bool Add(CatalogService instance)
     {
         var isNew = Add(instance.Name, tag: null);
