@@ -67,7 +67,8 @@ public sealed class PaxosStoreClient : IPaxosStoreClient, IDisposable
             "Range",
             CallKind.Read,
             (member, options) => member.Channel.RangeAsync(operation, options),
-            cancellationToken
+            cancellationToken,
+            requestBytes: operation.Range.Start.Length + operation.Range.End.Length
         );
 
     /// <inheritdoc/>
