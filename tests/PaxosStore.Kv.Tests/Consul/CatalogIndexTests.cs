@@ -67,8 +67,12 @@ public sealed class CatalogIndexTests : IDisposable
     {
         Assert.Equal(2, new CatalogView(_machine.View, _index).SampleServices().Count());
         _machine.Run(new CatalogDeregisterCommand("n0", "", ""));
-        _machine.Run(new WriteCommand(new PutOp("other"u8.ToArray(), default)));
+        _machine.Put("other", "v");
         _machine.Run(new CompactCommand(_machine.View.Revision));
+        while (_machine.View.HoldsCompacted)
+        {
+            _machine.Tick(0);
+        }
 
         Assert.Equal(["web common", "web rare"], ListTags(new CatalogView(_machine.View, _index).SampleServices()));
     }
