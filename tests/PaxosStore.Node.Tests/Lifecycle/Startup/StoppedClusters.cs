@@ -36,6 +36,9 @@ public sealed class StoppedClusters : IAsyncLifetime
         return copy;
     }
 
+    private static long LastSegment(string directory) =>
+        Convert.ToInt64(Path.GetFileNameWithoutExtension(DiskDamage.Segments(directory)[^1]), 16);
+
     private async Task FillAsync(int size)
     {
         var cluster = await InProcessCluster.FormAsync(Options, Names(size));
@@ -50,7 +53,16 @@ public sealed class StoppedClusters : IAsyncLifetime
         }
 
         await cluster.EventuallyAsync("the journals are truncated", () => Names(size).All(cluster.IsTruncated));
-        await Task.WhenAll(Names(size).Select(cluster.StopAsync));
+        await cluster.StopAsync("a");
+
+        // A slow member puts several votes into one write, so its files have lower numbers. If those are numbers that
+        // "a" has truncated, "a" never reads such a file, and sees only that one of its own is missing.
+        while (size > 1 && LastSegment(cluster.DirectoryOf("b")) < LastSegment(cluster.DirectoryOf("a")))
+        {
+            await cluster.PutAsync("b", "filler", Value(0));
+        }
+
+        await Task.WhenAll(Names(size)[1..].Select(cluster.StopAsync));
         foreach (var directory in Names(size).Select(cluster.DirectoryOf))
         {
             var segments = DiskDamage.Segments(directory);
@@ -60,11 +72,7 @@ public sealed class StoppedClusters : IAsyncLifetime
             // A kill leaves unfinished files, and no record of where the journal ends.
             await File.WriteAllTextAsync(Path.Combine(directory, "snapshots", "9999.state.part"), "unfinished");
             await File.WriteAllTextAsync(Path.Combine(directory, "identity.part"), "unfinished");
-            DiskDamage.SetIdentityField(
-                directory,
-                "last-write",
-                Convert.ToInt64(Path.GetFileNameWithoutExtension(segments[^1]), 16)
-            );
+            DiskDamage.SetIdentityField(directory, "last-write", LastSegment(directory));
         }
     }
 }
