@@ -159,7 +159,7 @@ internal static class CampaignCommand
 
     private static Command WriteReport()
     {
-        var command = new Command("report", "Writes the recorded figures into the docs.");
+        var command = new Command("report", "Writes the figures of the last tested commit into the docs.");
         command.SetAction(_ => Report.Write());
         return command;
     }

@@ -4,7 +4,7 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Tools.Campaign;
 
-/// <summary>Writes the results of campaigns into docs/evidence/testing.md.</summary>
+/// <summary>Writes the results of the last tested commit into docs/evidence/testing.md.</summary>
 internal static class Report
 {
     private static string Document => Path.Combine(Repository.Root, "docs", "evidence", "testing.md");
@@ -12,8 +12,11 @@ internal static class Report
     /// <summary>Replaces the text between the marks of each generated part.</summary>
     public static void Write()
     {
-        var results = Results.All();
-        Replace("figures", FormatFigures(results));
+        // A sum over several commits would credit today's code with runs that it has not passed.
+        var all = Results.All();
+        var commit = all[^1].Stamp.Commit;
+        Result[] results = [.. all.Where(result => result.Stamp.Commit == commit)];
+        Replace("figures", FormatFigures(commit, results));
         Replace("broken builds", FormatBrokenBuilds([.. results.OfType<BrokenResult>()]));
         Console.WriteLine($"wrote {Document}");
     }
@@ -33,32 +36,31 @@ internal static class Report
         File.WriteAllText(Document, text[..(from + begin.Length)] + "\n" + with + text[to..]);
     }
 
-    private static string FormatFigures(IReadOnlyList<Result> results)
+    private static string FormatFigures(string commit, IReadOnlyList<Result> results)
     {
         var text = new StringBuilder();
+        text.AppendLine($"All tables are those of commit {commit}.").AppendLine();
         text.AppendLine(
-            "| Campaign | Commits | Dates | Runs | Failed | Invalid | Operations | Acknowledged | Unknown "
-                + "outcome | Watch events | Leader changes | Hours |"
+            "| Campaign | Runs | Failed | Invalid | Operations | Acknowledged | Unknown outcome | Watch events | "
+                + "Leader changes | Minutes |"
         );
-        text.AppendLine("|---|---|---|---|---|---|---|---|---|---|---|---|");
+        text.AppendLine("|---|---|---|---|---|---|---|---|---|---|");
         if (results.OfType<BlackboxResult>().ToArray() is { Length: > 0 } box)
         {
             text.AppendLine(
-                $"| black box | {FormatRange(box, s => s.Commit)} | {FormatRange(box, s => s.Date)} | "
-                    + $"{box.Sum(r => r.Passed + r.Failed):N0} | {box.Sum(r => r.Failed):N0} | "
+                $"| black box | {box.Sum(r => r.Passed + r.Failed):N0} | {box.Sum(r => r.Failed):N0} | "
                     + $"{box.Sum(r => r.Invalid):N0} | {box.Sum(r => r.Operations):N0} | "
                     + $"{box.Sum(r => r.Acknowledged):N0} | {box.Sum(r => r.Unknown):N0} | "
                     + $"{box.Sum(r => r.WatchEvents):N0} | {box.Sum(r => r.LeaderChanges):N0} | "
-                    + $"{box.Sum(r => r.Seconds) / 3600:F1} |"
+                    + $"{box.Sum(r => r.Seconds) / 60:N0} |"
             );
         }
 
         foreach (var kind in results.OfType<SimulatorResult>().GroupBy(r => r.Name))
         {
             text.AppendLine(
-                $"| simulator: {kind.Key} | {FormatRange([.. kind], s => s.Commit)} | "
-                    + $"{FormatRange([.. kind], s => s.Date)} | {kind.Sum(r => r.Seeds):N0} seeds | "
-                    + $"{kind.Sum(r => r.Violations):N0} | | | | | | | {kind.Sum(r => r.Seconds) / 3600:F1} |"
+                $"| simulator: {kind.Key} | {kind.Sum(r => r.Seeds):N0} seeds | "
+                    + $"{kind.Sum(r => r.Violations):N0} | | | | | | | {kind.Sum(r => r.Seconds) / 60:N0} |"
             );
         }
 
@@ -105,22 +107,13 @@ internal static class Report
     private static string FormatBrokenBuilds(BrokenResult[] results)
     {
         var text = new StringBuilder();
-        text.AppendLine("| Bug | What it does | Caught by | Runs needed | Commit |");
-        text.AppendLine("|---|---|---|---|---|");
+        text.AppendLine("| Bug | What it does | Caught by | Runs needed |");
+        text.AppendLine("|---|---|---|---|");
         foreach (var last in results.GroupBy(r => r.Name).Select(g => g.Last()))
         {
-            text.AppendLine(
-                $"| {last.Name} | {last.What} | {last.CaughtBy ?? "**nobody**"} | {last.Runs} | "
-                    + $"{last.Stamp.Commit} |"
-            );
+            text.AppendLine($"| {last.Name} | {last.What} | {last.CaughtBy ?? "**nobody**"} | {last.Runs} |");
         }
 
         return text.ToString();
-    }
-
-    private static string FormatRange(IReadOnlyList<Result> results, Func<RunStamp, string> part)
-    {
-        var parts = results.Select(r => part(r.Stamp)).Distinct().ToArray();
-        return parts.Length < 3 ? string.Join(", ", parts) : $"{parts[0]} … {parts[^1]}";
     }
 }
