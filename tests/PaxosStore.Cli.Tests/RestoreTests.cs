@@ -58,7 +58,7 @@ public sealed class RestoreTests : IAsyncLifetime, IDisposable
 
         (await Run.Async(arguments)).AssertFailure(Ctl.Usage, "add --yes");
         (await Run.WithAsync([], "no", arguments)).AssertFailure(Ctl.Failure, "no changes were made");
-        Assert.Matches("keys +1 +1", (await Run.Async([.. arguments, "--dry-run"])).AssertSuccess().Error);
+        Assert.Matches("keys +1 +1\n", (await Run.Async([.. arguments, "--dry-run"])).AssertSuccess().Error);
         Assert.Equal("present", await ReadAsync());
 
         (await Run.WithAsync([], "yes", arguments)).AssertSuccess();
@@ -67,6 +67,18 @@ public sealed class RestoreTests : IAsyncLifetime, IDisposable
         (await Run.Async([.. arguments, "--yes"])).AssertFailure(Ctl.Usage, "exists; choose a new file");
         (await Run.Async(_api, "restore", _folder.At("before"), "--yes", "--no-save")).AssertSuccess();
         Assert.Equal("present", await ReadAsync());
+    }
+
+    [Fact]
+    public async Task The_preview_shows_no_loss_of_the_keys_that_have_a_lease()
+    {
+        var lease = await _api.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { TTL = 600 });
+        await _api.Client.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("lock"), Lease = lease.ID });
+
+        var run = (await Run.Async(_api, "restore", Backup, "--yes", "--no-save")).AssertSuccess();
+
+        Assert.Matches("keys +2 +1 of the backup, and those of the kept leases\n", run.Error);
+        Assert.Equal(2, _api.Store.View.CountKeys(KeySpace.User));
     }
 
     [Fact]

@@ -191,12 +191,16 @@ internal static class OnlineRestoreCommand
         KvView after,
         AccessPlan access,
         long revision
-    ) =>
+    )
+    {
+        // The present leases keep their records. The backup's count alone would look like a loss of those.
+        var kept = now.Leases > 0 ? " of the backup, and those of the kept leases" : "";
+        return
         [
             ("data of revision", $"{now.Revision}", $"{revision}"),
-            ("keys", $"{now.Keys}", $"{after.CountKeys(KeySpace.User)}"),
-            ("catalog records", $"{now.CatalogRecords}", $"{after.CountKeys(KeySpace.Catalog)}"),
-            ("znode records", $"{now.ZnodeRecords}", $"{after.CountKeys(KeySpace.Znodes)}"),
+            ("keys", $"{now.Keys}", $"{after.CountKeys(KeySpace.User)}{kept}"),
+            ("catalog records", $"{now.CatalogRecords}", $"{after.CountKeys(KeySpace.Catalog)}{kept}"),
+            ("znode records", $"{now.ZnodeRecords}", $"{after.CountKeys(KeySpace.Znodes)}{kept}"),
             ("leases", $"{now.Leases}", after.LeaseCount > 0 ? $"kept, and {after.LeaseCount} of the backup" : "kept"),
             ("users", $"{now.Users}", access.KeepsUsers ? "kept" : $"{after.Auth.Users.Count} of the backup"),
             ("authentication", now.AuthEnabled ? "on" : "off", access.IsEnabled ? "on" : "off"),
@@ -208,6 +212,7 @@ internal static class OnlineRestoreCommand
             ),
             ("Consul's root", now.ConsulRoot, access.Apis.ConsulRoot),
         ];
+    }
 
     /// <summary>Who may use the cluster after the restore.</summary>
     private sealed record AccessPlan(bool KeepsUsers, bool IsEnabled, ApiSettings Apis);
