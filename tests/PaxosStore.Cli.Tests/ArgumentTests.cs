@@ -97,9 +97,9 @@ public sealed class ArgumentTests
         "127.0.0.1:1"
     )]
     [InlineData("REVISION: '-1' is invalid; expected an integer of at least 0", "compact", "-1")]
-    [InlineData("--data-dir is required", "offline", "restore", "f")]
+    [InlineData("--config-file or --data-dir is required", "offline", "restore", "f")]
     [InlineData("--revision-bump: '-5' is invalid", "offline", "restore", "f", "--data-dir=d", "--revision-bump", "-5")]
-    [InlineData("--data-dir is required", "offline", "recover")]
+    [InlineData("--config-file or --data-dir is required", "offline", "recover")]
     public async Task Invalid_arguments_give_a_descriptive_error_and_exit_code_2(
         string message,
         params string[] arguments

@@ -250,7 +250,7 @@ public sealed class UserTests : IAsyncLifetime
     public async Task Auth_off_marks_the_data_directory_of_a_stopped_member()
     {
         using var folder = new TemporaryFolder();
-        (await Run.Async("offline", "auth-off")).AssertFailure(Ctl.Usage, "--data-dir is required");
+        (await Run.Async("offline", "auth-off")).AssertFailure(Ctl.Usage, "--config-file or --data-dir is required");
         (await Run.Async("offline", "auth-off", "--data-dir", folder.At("x"))).AssertFailure(
             Ctl.Failure,
             "does not exist"

@@ -63,7 +63,9 @@ internal sealed record MemberDirectory(string Path, ConfigFile? Config)
 
         var file = context.Get(ServerFile)
             ?? context.GetVariable(Installation.ServerFileVariable)
-            ?? throw new UsageException($"--data-dir is required, because there is no {Installation.ServerFile}");
+            ?? throw new UsageException(
+                $"{ServerFile.Name} or --data-dir is required, because there is no {Installation.ServerFile}"
+            );
         var config = ConfigFile.Read(file, "paxosstore");
         var directory = config.Get("data-dir")
             ?? throw new UsageException($"--data-dir is required, because {config.Path} does not set data-dir");

@@ -69,7 +69,7 @@ internal static class HelpText
               1. in a HOCON file named by --config-file:         paxosstore { name = "n1" } (or etcd's YAML)
               2. by environment variables:                       PAXOSSTORE_NAME=n1 (or etcd's ETCD_NAME)
               3. on the command line:                            --name n1
-            Durations are written 100ms, 2s, 1m30s; a number without a unit means milliseconds.
+            Write durations with a unit: 100ms, 2s, 1m30s.
             Most other etcd flags are accepted and ignored; the log explains why.
 
             Exit codes: 0 stopped on request, 1 startup or runtime failure, 2 invalid options.
