@@ -75,8 +75,9 @@ public static class BrowserPolicy
             return RefusalFormat.RefuseAsync(
                 http,
                 StatusCodes.Status421MisdirectedRequest,
-                "This host name is unknown, and browsers may not use it, to prevent DNS rebinding. Use an IP address, "
-                    + "or add the name to a member's --host-whitelist. A proxy must pass on the browser's Host header."
+                "This host name is unknown, and browsers may not use it, to prevent DNS rebinding. Use an IP address "
+                    + "or HTTPS, or add the name to a server's --host-whitelist. A proxy must pass on the browser's "
+                    + "Host header."
             );
         }
 
@@ -87,7 +88,7 @@ public static class BrowserPolicy
             return RefusalFormat.RefuseAsync(
                 http,
                 StatusCodes.Status403Forbidden,
-                "Pages of other sites may not use this port. To open a member's etcd API to a site, name it in --cors."
+                "Pages of other sites may not use this port. To open a server's etcd API to a site, name it in --cors."
             );
         }
 
