@@ -52,8 +52,9 @@ cd "$work"
 
 dotnet "$root/src/PaxosStore.Server/bin/Release/net10.0/PaxosStore.Server.dll" --listen-client-urls "$(url 0)" \
   --listen-peer-urls "$(url 1)" --data-dir server --log-level error &
+# Beside etcd's default directory, the embedded member would take etcd for its predecessor, and bootstrap nothing.
 etcd --listen-client-urls "$(url 2)" --advertise-client-urls "$(url 2)" --listen-peer-urls "$(url 3)" \
-  --logger zap --log-level error &
+  --data-dir peer --logger zap --log-level error &
 
 # A separate package cache keeps an earlier build of the same version from being used.
 export NUGET_PACKAGES=$work/cache
