@@ -64,7 +64,7 @@ public sealed class BucketTests : IDisposable
             (await Programs.RunAsync("age", ["-d", "-i", Key, stored])).EnsureSuccess(),
             StringComparison.Ordinal
         );
-        await AssertRefusedAsync("access is denied; allow the credentials to read", "writer", Bucket);
+        await AssertRefusedAsync("access is denied .+; allow the credentials to read", "writer", Bucket);
         await AssertRefusedAsync("check the credentials", "stranger", Bucket);
         await AssertRefusedAsync("there is no such object", "admin", $"s3://backups/x.age?endpoint={_s3.Url}");
         await AssertRefusedAsync("has no backup before that time", "admin", Bucket, "--taken-before=1h");
@@ -351,14 +351,14 @@ public sealed class BucketTests : IDisposable
             .EnumerateArray()
             .Select(backup => backup.GetProperty("address").GetString()!);
 
-    private async Task AssertRefusedAsync(string message, string user, params string[] source)
+    private async Task AssertRefusedAsync(string pattern, string user, params string[] source)
     {
         var directory = Path.Combine(_folder, "restored");
         var run = await CtlAsync(
             user,
             ["offline", "restore", "--copy", .. source, "--identity", Key, "--data-dir", directory]
         );
-        Assert.Contains(message, run.Error, StringComparison.Ordinal);
+        Assert.Matches(pattern, run.Error);
         Assert.False(Directory.Exists(directory));
     }
 }

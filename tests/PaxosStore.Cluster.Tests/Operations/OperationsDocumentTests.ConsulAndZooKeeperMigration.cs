@@ -11,6 +11,9 @@ public partial class OperationsDocumentTests
     private const string AskDns =
         "until dig +short @127.0.0.1 -p 8600 web.service.consul | grep 10.1.1.1; do sleep 1; done";
 
+    private const string AwaitUnknownToken =
+        "until (paxosctl doctor || true) | grep 'at n1, whose default token'; do :; done";
+
     private static async Task MigrateConsulAndZooKeeperAsync(DocumentRunner runner)
     {
         await runner.ShellAsync($"boot {N1} {N2} {N3} {N4}");
@@ -58,15 +61,18 @@ public partial class OperationsDocumentTests
     private static async Task MigrateConsulAsync(DocumentRunner runner)
     {
         await runner.ShellAsync(AskDns, N4);
+        await runner.FollowAsync("enable-consul");
 
-        // The default token of a member must not take the place of root's certificate.
+        // The default token of a member must not take the place of root's certificate. Only the migration creates
+        // that token. Deploy restarts the member with it, and fails if the member has reported the problem by then.
         await runner.ShellAsync(
             $"""
             echo {DefaultToken} >default.token
             echo 'members.n1.consul-default-token-file = /etc/paxosstore/default.token' >>cluster.conf
+            (paxosctl deploy --yes 2>&1 || true) | grep -E '^done|at n1, whose default token'
             """
         );
-        await runner.FollowAsync("enable-consul");
+        await runner.ShellAsync(AwaitUnknownToken);
         await runner.ShellAsync($"export {{PAXOSCTL_SOURCE,AGENT}}_TOKEN={AdminToken} DEFAULT_TOKEN={DefaultToken}");
         await runner.FollowAsync("plan-consul");
         var plan = await runner.ShellAsync($"{runner.TextOf("plan-consul")} 2>&1");
@@ -120,7 +126,7 @@ public partial class OperationsDocumentTests
             """,
             N4
         );
-        await runner.ShellAsync("until (paxosctl doctor || true) | grep 'at n1, whose default token'; do :; done");
+        await runner.ShellAsync(AwaitUnknownToken);
     }
 
     private static async Task MigrateZooKeeperAsync(DocumentRunner runner)

@@ -131,8 +131,9 @@ internal sealed class PatroniHosts(DocumentRunner runner, string first, string s
             restapi: { listen: "{{host}}:8008", connect_address: "{{host}}:8008" }
             {{ReadStoreSection().Replace("PASSWORD", password, StringComparison.Ordinal)}}
             bootstrap:
-              dcs: { ttl: 30, loop_wait: 1, retry_timeout: 10 }
-              initdb: [no-sync]
+              # A stopped primary can't follow its successor without a rewind if the replica has missed its last record.
+              dcs: { ttl: 30, loop_wait: 1, retry_timeout: 10, postgresql: { use_pg_rewind: true } }
+              initdb: [no-sync, data-checksums]
               pg_hba: [local all all trust, host all all all trust, host replication all all trust]
             postgresql:
               listen: {{host}}:5432
