@@ -106,6 +106,11 @@ internal static class Report
 
     private static string FormatBrokenBuilds(BrokenResult[] results)
     {
+        if (results.Length == 0)
+        {
+            return "That campaign has not run on the commit of the figures.\n";
+        }
+
         var text = new StringBuilder();
         text.AppendLine("| Bug | What it does | Caught by | Runs needed |");
         text.AppendLine("|---|---|---|---|");
