@@ -4,6 +4,7 @@ using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Restore;
+using PaxosStore.Kv.Retired;
 using PaxosStore.Kv.Space;
 using PaxosStore.Kv.Users;
 using PaxosStore.Kv.Znodes;
@@ -86,7 +87,7 @@ internal static class CommandTable
             QuotaSetCommand.Tag => QuotaSetCommand.Read(ref reader),
             QuotaRemoveCommand.Tag => QuotaRemoveCommand.Read(ref reader),
             ComparedCommand.Tag => ComparedCommand.Read(ref reader),
-            _ => throw ByteReader.Malformed("command is unknown"),
+            var tag => RetiredCommands.Read(tag, ref reader),
         };
 
     public static KvResult ReadResult(ref ByteReader reader)

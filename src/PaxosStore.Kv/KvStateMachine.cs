@@ -405,7 +405,7 @@ public sealed class KvStateMachine
     /// <summary>Returns null unless the state follows the rules of <see cref="Format1"/>.</summary>
     private Format1.Before? BeginFormat1Step()
     {
-        Store.Leases.IsFormat1 = _state.Cluster.IsFormat1;
+        Store.Leases.GranteeOwnsAll = _state.Rules.CallerOwnsAllLeases;
         return _state.Cluster.IsFormat1 ? Format1.Begin(_state) : null;
     }
 
@@ -468,7 +468,7 @@ public sealed class KvStateMachine
 
     private Grantee GranteeOf(KvCommand command) =>
         command is { Caller: null, Origin: null } ? default
-        : _state.Cluster.IsFormat1 ? new Grantee(_state.BatchBudget.Caller)
+        : _state.Rules.CallerOwnsAllLeases ? new Grantee(_state.BatchBudget.Caller)
         : _state.Auth.FindGrantee(command.Caller) ?? new Grantee(_state.BatchBudget.Caller);
 
     private KvResult Stamp(KvResult result) => result with { Revision = Store.Revision, Term = _state.Term };

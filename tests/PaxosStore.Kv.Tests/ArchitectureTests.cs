@@ -26,6 +26,7 @@ public class ArchitectureTests
         Root,
         $"{Root}.Snapshot",
         $"{Root}.Restore",
+        $"{Root}.Retired",
         $"{Root}.Audit",
     ];
 

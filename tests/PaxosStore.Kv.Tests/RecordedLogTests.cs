@@ -21,7 +21,7 @@ public class RecordedLogTests
 {
     private const int Histories = 120;
 
-    public static TheoryData<int> Levels => [.. Enumerable.Range(FeatureLevel.Initial, FeatureLevel.Latest)];
+    public static TheoryData<int> Levels => [.. Enumerable.Range(FeatureLevel.Initial, FeatureLevel.Frozen)];
 
     [Theory]
     [MemberData(nameof(Levels))]

@@ -34,7 +34,7 @@ public class RecordedStateTests
         [2] = "B27EFE0DF883896FD381E6C1E931392D 9F0A47DA241E80DEAC7008C4FAFC1933",
     };
 
-    public static TheoryData<int> Levels => [.. Enumerable.Range(FeatureLevel.Initial, FeatureLevel.Latest)];
+    public static TheoryData<int> Levels => [.. Enumerable.Range(FeatureLevel.Initial, FeatureLevel.Frozen)];
 
     [Theory]
     [MemberData(nameof(Levels))]

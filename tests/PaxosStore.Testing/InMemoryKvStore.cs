@@ -4,6 +4,7 @@ using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Retired;
 using PaxosStore.Kv.Watch;
 
 namespace PaxosStore.Testing;
@@ -143,7 +144,7 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
     {
         await PassGateAsync(cancellationToken);
         BeforeCommand?.Invoke(command);
-        return Apply(command).OrThrow(View);
+        return Apply(Proposal.Adapt(command, View)).OrThrow(View);
     }
 
     /// <inheritdoc/>

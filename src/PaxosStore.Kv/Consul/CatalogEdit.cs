@@ -58,7 +58,7 @@ internal sealed class CatalogEdit
     /// <summary>Whether the store has space for new versions of records that do not grow.</summary>
     public bool AllowsRewrite => _state is not { Quota.AllowsRewrite: false };
 
-    private bool IsFormat1 => _state is { Cluster.IsFormat1: true };
+    private LevelRules Rules => _state?.Rules ?? LevelRules.Today;
 
     /// <summary>
     /// Checks the work budget before another step. After it returns false, the edit is incomplete and
@@ -306,10 +306,10 @@ internal sealed class CatalogEdit
         Put(check);
     }
 
-    /// <summary>Replaces the keys of an index. Directory format 1 also recreates those that stay.</summary>
+    /// <summary>Replaces the keys of an index.</summary>
     public void ReplaceIndex(IEnumerable<byte[]> before, IEnumerable<byte[]> after)
     {
-        foreach (var key in IsFormat1 ? before : [])
+        foreach (var key in Rules.KeepsIndexKeys ? [] : before)
         {
             Keys.Delete(key);
         }
@@ -323,7 +323,8 @@ internal sealed class CatalogEdit
         var key = CatalogKeys.Of(CatalogKeys.Checks, check.Node, check.Id);
         var before = Check(check.Node, check.Id);
         var lease = Keys.Find(key)?.Lease ?? 0;
-        var limit = IsFormat1 && check is { Status: CheckStatus.Critical, ServiceId: "" } ? default : LimitOf(check);
+        var isCriticalNode = check is { Status: CheckStatus.Critical, ServiceId: "" };
+        var limit = isCriticalNode && !Rules.LimitsCriticalNodeChecks ? default : LimitOf(check);
         var staysCritical = check.Status == CheckStatus.Critical && before?.Status == CheckStatus.Critical;
         if (limit <= TimeSpan.Zero)
         {
@@ -442,9 +443,9 @@ internal sealed class CatalogEdit
         Markers.Mark(CatalogTopic.Events);
     }
 
-    /// <summary>Directory format 1 treats the lease of an agent as any other check.</summary>
+    /// <summary>Returns the check that the node's agent renews, or null.</summary>
     public CatalogCheck? FindAgentLease(string node) =>
-        !IsFormat1 && Check(node, CatalogCheck.NodeAlive) is { } check && check.IsAgentLease() ? check : null;
+        Rules.HasAgentLeases && Check(node, CatalogCheck.NodeAlive) is { } check && check.IsAgentLease() ? check : null;
 
     // Helpers.
 

@@ -12,6 +12,12 @@ public static class FeatureLevel
     /// <summary>The level of version 0.2.</summary>
     public const int Second = 2;
 
+    /// <summary>The level of version 0.3.</summary>
+    public const int Third = 3;
+
     /// <summary>The highest level that this version understands.</summary>
-    public const int Latest = Second;
+    public const int Latest = Third;
+
+    /// <summary>The highest level that can no longer change. Tests replay recordings of all levels up to it.</summary>
+    public const int Frozen = Second;
 }

@@ -33,6 +33,9 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
 
     public ClusterMetadata Cluster { get; set; } = ClusterMetadata.Initial;
 
+    /// <inheritdoc cref="ClusterMetadata.Rules"/>
+    public LevelRules Rules => Cluster.Rules;
+
     /// <summary>The work budget of the current command. Lease expiry ignores it.</summary>
     public WorkBudget Budget { get; } = new();
 

@@ -108,8 +108,8 @@ internal sealed class KeyLeases(Action<byte[], long> onSurcharge)
     /// <summary>The owner of the next new leases of etcd's API.</summary>
     public Grantee Grantee { get; set; }
 
-    /// <summary>Whether the <see cref="Grantee"/> also owns timers and Consul's sessions, as in directory format 1.</summary>
-    public bool IsFormat1 { get; set; }
+    /// <summary>Whether the <see cref="Grantee"/> also owns timers and Consul's sessions.</summary>
+    public bool GranteeOwnsAll { get; set; }
 
     public LeaseHolding GetHolding(Grantee owner) => Holdings.GetValueOrDefault(owner.Hash);
 
@@ -173,7 +173,8 @@ internal sealed class KeyLeases(Action<byte[], long> onSurcharge)
         }
         else
         {
-            var grantee = IsFormat1 && (owner is null || ending == LeaseEnding.Catalog) ? Grantee : new Grantee(owner);
+            var isGrantees = GranteeOwnsAll && (owner is null || ending == LeaseEnding.Catalog);
+            var grantee = isGrantees ? Grantee : new Grantee(owner);
             Restore(new KeyLease(id, ttl, deadline, ending, NoKeys) { Owner = grantee.Hash });
         }
     }

@@ -32,7 +32,7 @@ public sealed record ApiSwitchCommand(ClientApi Api, bool Close) : AuthCommand
         return KvErrorCode.None;
     }
 
-    internal override AuthState CompleteAtSecondLevel(AuthState auth) =>
+    internal override AuthState RecordOpenedApi(AuthState auth) =>
         Api switch
         {
             ClientApi.Consul => auth.With(auth.Apis with { NamesConsul = !Close }),

@@ -29,9 +29,9 @@ public abstract record AuthCommand : KvCommand
     {
         var auth = state.Auth;
         var error = Change(ref auth, state.LogTime);
-        if (error == KvErrorCode.None && state.Cluster.Settings.FeatureLevel >= FeatureLevel.Second)
+        if (error == KvErrorCode.None && state.Rules.RecordsOpenedApis)
         {
-            auth = CompleteAtSecondLevel(auth);
+            auth = RecordOpenedApi(auth);
         }
 
         while (auth.Tokens.Count > state.Quota.CacheBytes / Costs.TokenBytes)
@@ -46,6 +46,6 @@ public abstract record AuthCommand : KvCommand
     /// <summary>Replaces <paramref name="auth"/> with the updated state, or returns an error.</summary>
     internal abstract KvErrorCode Change(ref AuthState auth, TimeSpan now);
 
-    /// <summary>Adds what a successful change records only from level 2 on.</summary>
-    internal virtual AuthState CompleteAtSecondLevel(AuthState auth) => auth;
+    /// <summary>Records which API a successful change has opened or closed by name.</summary>
+    internal virtual AuthState RecordOpenedApi(AuthState auth) => auth;
 }

@@ -85,7 +85,7 @@ internal sealed class ZnodeEdit
     {
         var edit = new ZnodeEdit(state);
         if (
-            !state.Cluster.IsFormat1
+            state.Rules.ReservesZnodeTimers
             && state.Store.Leases.Table[id].Keys.Min is [_, ZnodeKeys.Timers, ..] timer
             && edit.Find(ZnodeKeys.GetPath(timer)) is { Children.Count: > 0 }
         )
@@ -256,7 +256,7 @@ internal sealed class ZnodeEdit
                 return;
             }
 
-            if (added > 0 && !State.Cluster.IsFormat1)
+            if (added > 0 && State.Rules.ReservesZnodeTimers)
             {
                 ReserveTimer(path);
             }

@@ -3,6 +3,7 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Retired;
 using PaxosStore.Kv.Watch;
 using PaxosStore.Node.Disk.Storage;
 using PaxosStore.Node.Facts;
@@ -121,10 +122,7 @@ internal sealed class PaxosKvStore : IKvStore
             throw new KvException(KvErrorCode.PermissionDenied);
         }
 
-        if (command.RequiredLevel() > _context.View.Cluster.Settings.FeatureLevel)
-        {
-            throw new KvException(KvErrorCode.FeatureLevelTooLow);
-        }
+        command = Proposal.Adapt(command, _context.View);
 
         // Refuse new data before it is proposed. Even a command that the state machine rejects takes space in the
         // journals, and the remaining space is needed for the deletes that free the disks.

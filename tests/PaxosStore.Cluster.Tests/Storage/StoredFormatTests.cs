@@ -24,7 +24,7 @@ public sealed class StoredFormatTests
     [Fact]
     public async Task The_directory_and_the_backups_of_every_level_hold_the_data_of_all_apis()
     {
-        var latest = Path.Combine(Fixtures, $"level-{FeatureLevel.Latest}.zip");
+        var latest = Path.Combine(Fixtures, $"level-{FeatureLevel.Frozen}.zip");
         if (!File.Exists(latest))
         {
             await AllApisCluster.RunAsync(1, ["--snapshot-count=100"], member => RecordAsync(member, latest));

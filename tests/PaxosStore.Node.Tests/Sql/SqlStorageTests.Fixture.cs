@@ -24,7 +24,7 @@ public sealed partial class SqlStorageTests
     [InlineData(Postgres, "postgresql")]
     public async Task A_member_reads_and_continues_the_rows_of_every_level(string provider, string name)
     {
-        var latest = Path.Combine(Fixtures, $"level-{FeatureLevel.Latest}.{name}.zip");
+        var latest = Path.Combine(Fixtures, $"level-{FeatureLevel.Frozen}.{name}.zip");
         if (!File.Exists(latest))
         {
             await RecordAsync(await DatabaseAsync(provider), latest);

@@ -142,6 +142,9 @@ public sealed record ClusterMetadata
     /// <summary>Whether commands still follow the rules of directory format 1; see <see cref="Format1"/>.</summary>
     public bool IsFormat1 => Published.ContainsKey(Format1MarkId);
 
+    /// <summary>The rules that all commands follow now.</summary>
+    internal LevelRules Rules => IsFormat1 ? LevelRules.Format1 : LevelRules.Of(Settings.FeatureLevel);
+
     /// <summary>The published settings, by member ID.</summary>
     public ImmutableSortedDictionary<ulong, PublishedSettings> Published { get; internal init; } =
         ImmutableSortedDictionary<ulong, PublishedSettings>.Empty;

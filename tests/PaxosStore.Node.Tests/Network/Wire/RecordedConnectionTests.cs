@@ -37,7 +37,7 @@ public sealed class RecordedConnectionTests
 
     private readonly ConcurrentQueue<(string Actor, object Message)> _received = new();
 
-    public static TheoryData<int> Levels => [.. Enumerable.Range(FeatureLevel.Initial, FeatureLevel.Latest)];
+    public static TheoryData<int> Levels => [.. Enumerable.Range(FeatureLevel.Initial, FeatureLevel.Frozen)];
 
     [Theory]
     [MemberData(nameof(Levels))]
