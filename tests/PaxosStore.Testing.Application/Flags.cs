@@ -16,8 +16,6 @@ internal sealed class Flags(string[] arguments)
 {
     public const string SystemName = "blackbox";
 
-    private const string Host = "127.0.0.1";
-
     // Starting three processes at once can take this long on a busy machine.
     private const string SlowStart = "akka { logger-startup-timeout = 60s, remote.startup-timeout = 60s }";
 
@@ -30,6 +28,8 @@ internal sealed class Flags(string[] arguments)
 
     /// <summary>Gets whether Akka's own resolver downs the nodes, with its defaults and without leases.</summary>
     public bool UsesResolver => _values["app-failover"] == "akka";
+
+    private string Host => _values["app-host"] ?? "127.0.0.1";
 
     public void Configure(EmbeddedOptions options)
     {
@@ -70,7 +70,7 @@ internal sealed class Flags(string[] arguments)
 
     public void Configure(AkkaConfigurationBuilder akka)
     {
-        var seeds = _values["app-seed-ports"]!.Split(',').Select(port => $"akka.tcp://{SystemName}@{Host}:{port}");
+        var seeds = _values["app-seeds"]!.Split(',').Select(seed => $"akka.tcp://{SystemName}@{seed}");
         akka.ConfigureLoggers(loggers => loggers.ClearLoggers().AddLoggerFactory())
             .AddHocon(SlowStart, HoconAddMode.Prepend)
             .WithRemoting(Host, Port("app-akka-port"), Host, Port("app-public-port"))

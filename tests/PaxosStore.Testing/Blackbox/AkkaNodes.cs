@@ -52,7 +52,7 @@ internal sealed class AkkaNodes : IDisposable
             $"--app-driver-port={_ports[index].Driver}",
             $"--app-akka-port={_ports[index].Akka}",
             $"--app-public-port={_ports[index].Public}",
-            $"--app-seed-ports={string.Join(',', _ports.Select(ports => ports.Public))}",
+            $"--app-seeds={string.Join(',', _ports.Select(ports => $"127.0.0.1:{ports.Public}"))}",
         ];
 
     /// <summary>Lets a node send a request to a facade actor.</summary>
