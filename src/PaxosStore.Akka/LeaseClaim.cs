@@ -1,3 +1,5 @@
+using Akka.Actor;
+using Akka.Event;
 using PaxosStore.AkkaNet.Sessions;
 using PaxosStore.Client;
 
@@ -37,4 +39,20 @@ public sealed class LeaseClaim
     public bool IsHeld => Attempt.IsHeld;
 
     internal LeaseAttempt Attempt { get; }
+
+    /// <summary>
+    /// Stops an actor, and drops its current message, if the claim has ended. After a pause of the process, the actor
+    /// would otherwise work on its mailbox until the session's timer has fired.
+    /// </summary>
+    internal bool StopIfEnded(IActorContext context, object message)
+    {
+        if (IsHeld)
+        {
+            return false;
+        }
+
+        context.System.DeadLetters.Tell(new DeadLetter(message, context.Sender, context.Self), context.Sender);
+        context.Stop(context.Self);
+        return true;
+    }
 }

@@ -1,5 +1,4 @@
 using Akka.Actor;
-using Akka.Event;
 
 namespace PaxosStore.AkkaNet;
 
@@ -13,17 +12,6 @@ public abstract class LeaseHolderActor : ReceiveActor
     protected LeaseClaim Claim { get; } = PaxosLease.Of(Context);
 
     /// <inheritdoc/>
-    protected override bool AroundReceive(Receive receive, object message)
-    {
-        if (Claim.IsHeld)
-        {
-            return base.AroundReceive(receive, message);
-        }
-
-        // The lease is lost, so stop now. Akka's own stop message for a singleton waits behind the rest of the mailbox,
-        // which this actor would otherwise process while its successor already runs on another node.
-        Context.System.DeadLetters.Tell(new DeadLetter(message, Sender, Self), Sender);
-        Context.Stop(Self);
-        return true;
-    }
+    protected override bool AroundReceive(Receive receive, object message) =>
+        Claim.StopIfEnded(Context, message) || base.AroundReceive(receive, message);
 }

@@ -33,6 +33,7 @@ public sealed class PaxosStoreExtension : IExtension
         _keyPrefix = config.GetString("key-prefix");
         (Client, var ownClient) = ResolveClient(system, config);
         Status = new NodeStatus(system.Name);
+        Work = new LeasedWork(system);
         var keys = new SessionKeys(system, ClusterPrefix(system.Name), $"{_keyPrefix}leases/");
         Sessions = new NodeSessions(system, new SessionContext(Client, keys, Status), ownClient);
         var application = StreamKeys.Escape(config.GetOptional("persistence.application-name") ?? system.Name);
@@ -53,8 +54,7 @@ public sealed class PaxosStoreExtension : IExtension
     /// <summary>The facade actor, <c>/system/paxos-store</c>.</summary>
     public IActorRef Facade { get; }
 
-    /// <summary>The latest claim of each lease that this ActorSystem has acquired, by the lease's name.</summary>
-    internal ConcurrentDictionary<string, LeaseClaim> Claims { get; } = new();
+    internal LeasedWork Work { get; }
 
     internal NodeSessions Sessions { get; }
 

@@ -90,6 +90,21 @@ public sealed class StoreLease : IAsyncDisposable
         }
     }
 
+    /// <summary>
+    /// The time for which the store still keeps the lease at least, unless somebody revokes it. After a loss, this is
+    /// the time that remains to stop the work. It is zero after a long pause of the process.
+    /// </summary>
+    public TimeSpan TimeUntilExpiry
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return TimeUntil(1);
+            }
+        }
+    }
+
     /// <summary>Why the lease was lost, such as an outage or a withdrawn permission; null if it was not lost.</summary>
     public Exception? Failure { get; private set; }
 

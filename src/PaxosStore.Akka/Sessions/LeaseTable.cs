@@ -21,8 +21,15 @@ internal sealed class LeaseTable(SessionContext context, StoreLease session)
     /// <summary>The number of leases that the session holds.</summary>
     public int Count => _attempts.Values.Count(attempt => attempt.IsHeld);
 
-    /// <summary>Creates a lease's key. Returns null if another holder has it, even one with the same name.</summary>
-    public async Task<LeaseClaim?> TryClaimAsync(LeaseSettings settings, CancellationToken cancellationToken)
+    /// <summary>
+    /// Creates a lease's key, and returns its owner. The claim is null if that is another holder, even one with the same
+    /// name.
+    /// </summary>
+    public async Task<(LeaseClaim? Claim, string Owner)> TryClaimAsync(
+        LeaseSettings settings,
+        string? scope,
+        CancellationToken cancellationToken
+    )
     {
         if (Interlocked.Exchange(ref _isStarted, 1) == 0)
         {
@@ -30,18 +37,24 @@ internal sealed class LeaseTable(SessionContext context, StoreLease session)
         }
 
         await _watching.Task.WaitAsync(cancellationToken).ConfigureAwait(false);
-        var attempt = new LeaseAttempt(this, session, context.Keys.LeasePrefix + settings.LeaseName, settings);
+        var attempt = new LeaseAttempt(
+            this,
+            session,
+            new LeaseKey(context.Keys.LeasePrefix + settings.LeaseName, scope),
+            settings
+        );
         _attempts[attempt.Value] = attempt;
         try
         {
-            if (await CreateKeyAsync(attempt, cancellationToken).ConfigureAwait(false) is not { } token)
+            var holder = await CreateKeyAsync(attempt, cancellationToken).ConfigureAwait(false);
+            if (holder.Value != attempt.Value)
             {
                 _attempts.TryRemove(attempt.Value, out _);
-                return null;
+                return (null, LeaseKey.OwnerOf(holder));
             }
 
-            attempt.Grant();
-            return new LeaseClaim(attempt, token);
+            attempt.Grant(holder.Key);
+            return (new LeaseClaim(attempt, holder.CreateRevision), settings.OwnerName);
         }
         catch (PaxosStoreException e) when (e.Error == StoreError.LeaseNotFound)
         {
@@ -67,7 +80,13 @@ internal sealed class LeaseTable(SessionContext context, StoreLease session)
             Lose(attempt, session.Failure);
         }
 
-        return _attempts.TryRemove(attempt.Value, out _) ? DeleteAsync(attempt.Key, attempt.Value) : Task.CompletedTask;
+        if (!_attempts.TryRemove(attempt.Value, out _))
+        {
+            return Task.CompletedTask;
+        }
+
+        attempt.End();
+        return Task.WhenAll(attempt.Keys.Select(key => DeleteAsync(key, attempt.Value)));
     }
 
     /// <summary>Tells all holders that their leases are lost.</summary>
@@ -91,28 +110,29 @@ internal sealed class LeaseTable(SessionContext context, StoreLease session)
         }
     }
 
-    /// <summary>Returns the revision at which the attempt has created its key, or null.</summary>
-    private async Task<long?> CreateKeyAsync(LeaseAttempt attempt, CancellationToken cancellationToken)
+    /// <summary>Returns the entry that holds the lease: the attempt's own, or the one that keeps it out.</summary>
+    private async Task<Entry> CreateKeyAsync(LeaseAttempt attempt, CancellationToken cancellationToken)
     {
-        var create = Transaction
-            .If(Condition.Missing(attempt.Key))
-            .Then(Operation.Put(attempt.Key, attempt.Value, session.Id))
-            .Else(Operation.Get(attempt.Key));
+        Entry? namesake = null;
         while (true)
         {
+            var create = attempt.Create(namesake);
             var result = await context.Client.CommitAsync(create, cancellationToken).ConfigureAwait(false);
-            if (result.Succeeded)
+            var entries = result.Results.OfType<RangeResult>().SelectMany(range => range.Entries).ToArray();
+            if (attempt.FindHolder(entries) is not { } holder)
             {
-                return result.Revision;
+                namesake = entries.SingleOrDefault();
             }
-
-            var holder = ((RangeResult)result.Results[0]).Entries[0];
-            if (!IsOrphan(holder))
+            else if (holder.Value != attempt.Value && IsOrphan(holder))
             {
-                return holder.Value == attempt.Value ? holder.CreateRevision : null;
+                await context
+                    .Client.CommitAsync(Delete(holder.Key, holder.Value), cancellationToken)
+                    .ConfigureAwait(false);
             }
-
-            await context.Client.CommitAsync(Delete(holder.Key, holder.Value), cancellationToken).ConfigureAwait(false);
+            else
+            {
+                return holder;
+            }
         }
     }
 
