@@ -70,10 +70,7 @@ public sealed class PaxosLease : Lease
     // Akka's singleton managers and shards call the lease from their handlers, so the current actor is the holder.
     private LeaseContender FindContender()
     {
-        if (
-            ClusterActor.Of(ActorCell.GetCurrentSelfOrNoSender()) is not { } caller
-            || caller.LeaseName != Settings.LeaseName
-        )
+        if (LeaseHolder.FindCurrent(Settings.LeaseName) is not { } caller)
         {
             return _latest;
         }

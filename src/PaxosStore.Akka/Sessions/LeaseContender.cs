@@ -25,12 +25,12 @@ internal sealed class LeaseContender(LeaseSettings settings, ActorSystem system)
     // The attempt that has succeeded, until its release.
     private volatile LeaseAttempt? _attempt;
     private volatile LeaseClaim? _claim;
-    private volatile ClusterActor? _holder;
+    private volatile LeaseHolder? _holder;
     private bool _isNextReleaseStale;
     private bool _isRefusalLogged;
 
     /// <summary>The singleton manager or shard that called last; null for an application's own lease.</summary>
-    public ClusterActor? Holder
+    public LeaseHolder? Holder
     {
         get => _holder;
         set => _holder = value;

@@ -4,7 +4,7 @@ namespace PaxosStore.AkkaNet.Sessions;
 
 /// <summary>
 /// The key of a lease, which is the name that Akka gives to it. Different work can have the same name, such as the
-/// singletons <c>cleanup</c> of two roles. So the value ends with the holder's <see cref="ClusterActor.Scope"/>, and
+/// singletons <c>cleanup</c> of two roles. So the value ends with the holder's <see cref="LeaseHolder.Scope"/>, and
 /// whoever finds the name taken by another scope uses the key <c>NAME#SCOPE</c>.
 /// </summary>
 /// <remarks>

@@ -10,6 +10,8 @@ namespace PaxosStore.AkkaNet.Tests.Leases;
 [Trait("Suite", "Long")]
 public sealed class UnleasedWorkTests : WorkTestKit
 {
+    private static readonly TimeSpan Margin = TimeSpan.FromSeconds(3);
+
     [Fact]
     public async Task Usual_singletons_regions_daemons_and_proxies_are_leased()
     {
@@ -31,10 +33,25 @@ public sealed class UnleasedWorkTests : WorkTestKit
         await StartRegionAsync(node, "orders", BlackHoleActor.Props);
         await ClusterSharding.Get(node).StartProxyAsync("far", "other", HashCodeMessageExtractor.Create(1, _ => null));
         ShardedDaemonProcess.Get(node).Init("pump", 1, _ => BlackHoleActor.Props);
-        Assert.True(WorkOf(node).IsAllLeased);
+        Assert.Empty(WorkOf(node).Unleased);
+        Assert.Equal(
+            ["farProxy", "orders", "sharded-daemon-process-pump"],
+            WorkOf(node).Regions.Select(region => region.Path.Name).Order()
+        );
 
         await StartRegionAsync(node, "bare", BlackHoleActor.Props, unleased);
-        Assert.False(WorkOf(node).IsAllLeased);
+        Assert.Equal(["/system/sharding/bare"], WorkOf(node).Unleased);
+        Assert.Null(WorkOf(node).ShortestOwnMargin);
+        Assert.True(await CoordinatorLacksLeaseAsync("bare"));
+        Assert.False(await CoordinatorLacksLeaseAsync("orders"));
+
+        async Task<bool> CoordinatorLacksLeaseAsync(string type)
+        {
+            var path = $"akka://My-Shop/system/sharding/{type}Coordinator/singleton/coordinator";
+            var provider = ((ExtendedActorSystem)node).Provider;
+            await EventuallyAsync(() => provider.ResolveActorRef(path) is ActorRefWithCell);
+            return WorkOf(node).LacksLease(((ActorRefWithCell)provider.ResolveActorRef(path)).Underlying.Props);
+        }
     }
 
     [Fact]
@@ -49,11 +66,11 @@ public sealed class UnleasedWorkTests : WorkTestKit
 
         var parent = node.ActorOf(Props.Create<Parent>(), "parent");
         parent.Tell(ManagerProps(node, lease: null));
-        await EventuallyAsync(() => !WorkOf(node).IsAllLeased);
-        Assert.All(Enumerable.Range(0, 20), _ => Assert.False(WorkOf(node).IsAllLeased));
+        await EventuallyAsync(() => WorkOf(node).Unleased is ["/user/parent/manager"]);
+        Assert.All(Enumerable.Range(0, 20), _ => Assert.Equal(Margin, WorkOf(node).ShortestOwnMargin));
 
         node.Stop(parent);
-        await EventuallyAsync(() => WorkOf(node).IsAllLeased);
+        await EventuallyAsync(() => WorkOf(node).Unleased is []);
         node.Log.Log(Akka.Event.LogLevel.WarningLevel, cause: null, "end");
         await EventuallyAsync(() => warnings.Contains("end"));
         var warning = Assert.Single(warnings, warning => warning.Contains("no lease"));
@@ -78,13 +95,13 @@ public sealed class UnleasedWorkTests : WorkTestKit
 
         node.ActorOf(ManagerProps(node, new LeaseUsageSettings("own-lease", TimeSpan.FromSeconds(1))));
 
-        Assert.Equal(isLeased, WorkOf(node).IsAllLeased);
+        Assert.Equal(isLeased, WorkOf(node).Unleased is []);
     }
 
     private static Props ManagerProps(ActorSystem node, LeaseUsageSettings? lease) =>
         ClusterSingletonManager.Props(
             BlackHoleActor.Props,
-            new ClusterSingletonManagerSettings("singleton", null, TimeSpan.Zero, TimeSpan.FromSeconds(1), lease, false)
+            new ClusterSingletonManagerSettings("singleton", null, Margin, TimeSpan.FromSeconds(1), lease, false)
         );
 
     private sealed class Parent : ReceiveActor
