@@ -57,10 +57,14 @@ internal sealed class ConsulException(int status, string message) : Exception(me
     internal static ConsulException From(KvException error) =>
         error.Code switch
         {
+            _ when IsLeaderless(error) => ServerError("No cluster leader"),
+            KvErrorCode.Stopped => ServerError("The server is shutting down"),
+
+            // The errors below say that nothing has happened, or ask for another attempt.
+            _ when error.Outcome == KvOutcome.Unknown => ServerError(error.Message),
             KvErrorCode.PermissionDenied or KvErrorCode.UserEmpty or KvErrorCode.AuthOldRevision => Forbidden(Denied),
             KvErrorCode.AuthNotEnabled => new(StatusCodes.Status401Unauthorized, "ACL support disabled"),
             KvErrorCode.AuthFailed => Forbidden("ACL not found"),
-            _ when IsLeaderless(error) => ServerError("No cluster leader"),
             KvErrorCode.RequestTooLarge => TooLarge("Request is too large: split it"),
             KvErrorCode.TooCostly => TooLarge("Request reads or writes too many records: split it"),
             KvErrorCode.ReplyTooLarge => TooLarge(error.Message),
@@ -73,7 +77,6 @@ internal sealed class ConsulException(int status, string message) : Exception(me
             ),
             KvErrorCode.NoMemory => ServerError("The store is full: delete keys or give the members more memory"),
             KvErrorCode.Overloaded => ServerError("The store is overloaded: try again"),
-            KvErrorCode.Stopped => ServerError("The server is shutting down"),
             _ => ServerError(error.Message),
         };
 }

@@ -222,20 +222,31 @@ internal static class EtcdErrors
         CreateError(atLeast36 ? StatusCode.FailedPrecondition : StatusCode.Unavailable, "rpc not supported for learner")
             .WithCode(KvErrorCode.AwaitsPromotion);
 
-    /// <summary>Clients take "too many requests" to mean that the write did not happen.</summary>
+    /// <summary>
+    /// Clients take most errors, such as "too many requests", "no leader" or "invalid auth token", to mean that the
+    /// write did not happen. So an unknown outcome keeps its code only if the code's error leaves the outcome open.
+    /// </summary>
     internal static RpcException FromStore(KvException error) =>
         error switch
         {
-            { Code: KvErrorCode.Overloaded, Outcome: KvOutcome.Unknown } => RequestTimedOut,
-
             // The write was applied, and only its reply is too large. Use a code that clients do not retry, or they
             // would write twice.
             { Code: KvErrorCode.ReplyTooLarge, Outcome: KvOutcome.Unknown } => CreateError(
                 StatusCode.Unknown,
                 "the write was applied, but its reply needs more memory than the member has; ask for fewer values"
             ),
+            { Outcome: KvOutcome.Unknown } when !LeavesOutcomeOpen(error.Code) => RequestTimedOut,
             _ => FromStore(error.Code),
         };
+
+    private static bool LeavesOutcomeOpen(KvErrorCode code) =>
+        code
+            is KvErrorCode.Timeout
+                or KvErrorCode.LeaderChanged
+                or KvErrorCode.OutOfService
+                or KvErrorCode.Stopped
+                or KvErrorCode.ValueDamaged
+                or KvErrorCode.ChangeNotDone;
 
     /// <summary>
     /// The protobuf parser stops at 100 nested messages, and a level of a transaction takes two. Only its text tells
@@ -369,7 +380,7 @@ internal static class EtcdErrors
                 "too few of the remaining voters have caught up, try again when they have"
             ),
             KvErrorCode.ChangeNotDone => CreateError(
-                StatusCode.DeadlineExceeded,
+                StatusCode.Unavailable,
                 "the membership change is not done until the new voters have caught up; keep all members running"
             ),
             KvErrorCode.UserEmpty => UserEmpty,

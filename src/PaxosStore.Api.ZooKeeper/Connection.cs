@@ -458,14 +458,15 @@ internal sealed class Connection(
             );
             return result is SequenceResult sequence ? sequence.Results : [result];
         }
-        catch (KvException e) when (e.Code is KvErrorCode.NoSpace or KvErrorCode.NoMemory && commands.Count > 1)
+        catch (KvException e) when (e is { Code: KvErrorCode.NoSpace or KvErrorCode.NoMemory, Outcome: KvOutcome.DidNotHappen } && commands.Count > 1)
         {
             // Full disks make the store refuse the whole sequence, including the deletes that would free space. So send
             // the commands one at a time.
             return await ExecuteAsync(commands[..1]);
         }
         catch (KvException e)
-            when (e.Code
+            when (e.Outcome == KvOutcome.DidNotHappen
+                && e.Code
                     is KvErrorCode.NoSpace
                         or KvErrorCode.NoMemory
                         or KvErrorCode.QuotaExceeded

@@ -47,6 +47,7 @@ public sealed partial class InMemoryKvStore
         Author? author = null
     )
     {
+        BeforeMemberAdd?.Invoke();
         await PassGateAsync(cancellationToken);
         lock (_gate)
         {

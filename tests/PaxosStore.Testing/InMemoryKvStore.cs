@@ -137,6 +137,9 @@ public sealed partial class InMemoryKvStore : IKvStore, IStoreAdmin, IDisposable
     /// <summary>If set, called before every linearizable read.</summary>
     public Action? BeforeRead { get; set; }
 
+    /// <summary>If set, called before a member is added, and after the read that checks the caller.</summary>
+    public Action? BeforeMemberAdd { get; set; }
+
     private TimeSpan Now => _elapsed.Elapsed + TimeJump;
 
     /// <inheritdoc/>

@@ -63,7 +63,9 @@ internal sealed class CallPath(
         {
             var error = Translate(e, method, call);
             record.End(output.Length, error);
-            throw output.HasStarted ? new OperationCanceledException("The reply is incomplete.", e) : error;
+            throw output.HasStarted
+                ? new OperationCanceledException("The reply is incomplete.", e)
+                : RetryGuard.Protect(error, method, call);
         }
 
         record.End(output.Length, error: null);

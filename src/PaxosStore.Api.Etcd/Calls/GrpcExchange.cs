@@ -20,6 +20,9 @@ internal sealed class GrpcExchange(string name, HttpContext http, GrpcMessages m
     // Each gRPC message starts with a compression flag of one byte and a length of four.
     private const int PrefixBytes = 5;
 
+    // Timers count on a coarse clock, and fire up to one of its ticks early: 16 ms on Windows.
+    private static readonly TimeSpan TimerMargin = TimeSpan.FromMilliseconds(50);
+
     public EtcdCall Call => this;
 
     /// <summary>The token ends either with the client or with the deadline, so no clock is needed.</summary>
@@ -36,7 +39,10 @@ internal sealed class GrpcExchange(string name, HttpContext http, GrpcMessages m
             return;
         }
 
-        using var deadline = GrpcHeaders.StartDeadline(http);
+        using var deadline = StartDeadline(http);
+        using var onAborted = deadline is null
+            ? default
+            : http.RequestAborted.UnsafeRegister(static end => ((CancellationTokenSource)end!).Cancel(), deadline);
         var exchange = new GrpcExchange(method.FullName, http, messages, deadline?.Token ?? http.RequestAborted);
         try
         {
@@ -49,7 +55,8 @@ internal sealed class GrpcExchange(string name, HttpContext http, GrpcMessages m
         }
         catch (OperationCanceledException) when (!http.Response.HasStarted && exchange.Deadline == DateTime.MinValue)
         {
-            GrpcHeaders.SetError(http.Response, EtcdErrors.DeadlineExceeded.Status, []);
+            var error = RetryGuard.Protect(EtcdErrors.DeadlineExceeded, method, exchange);
+            GrpcHeaders.SetError(http.Response, error.Status, error.Trailers);
         }
         catch (Exception e) when (e is OperationCanceledException or IOException)
         {
@@ -92,6 +99,24 @@ internal sealed class GrpcExchange(string name, HttpContext http, GrpcMessages m
         output.Advance(PrefixBytes);
         output.Values = reply.Values;
         return reply.WriteAsync(output);
+    }
+
+    /// <summary>Returns a source that ends after the client's deadline, or null if the call has none.</summary>
+    /// <remarks>
+    /// The client ends its call at the deadline, so this timer only frees the calls of clients that have vanished. It
+    /// must not come first, because libraries repeat a call that fails while they still have time. So it allows for a
+    /// coarse timer, and for a clock that runs a tenth faster than the client's.
+    /// </remarks>
+    private static CancellationTokenSource? StartDeadline(HttpContext http)
+    {
+        if (GrpcHeaders.ReadTimeout(http.Request) is not { } timeout)
+        {
+            return null;
+        }
+
+        // Go's gRPC sends a timeout of zero if the deadline has passed already. Such a call must not begin.
+        var delay = timeout == TimeSpan.Zero ? TimeSpan.Zero : timeout + (timeout / 9) + TimerMargin;
+        return new CancellationTokenSource(delay, RequestAccount.Of(http).Connection.Time);
     }
 
     /// <summary>Returns the message once the body has ended. An oversized one fails with its first bytes.</summary>

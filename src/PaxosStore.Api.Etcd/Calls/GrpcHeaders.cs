@@ -30,11 +30,11 @@ internal static class GrpcHeaders
         return true;
     }
 
-    /// <summary>Returns a source that ends with the client or its deadline, or null without a valid deadline.</summary>
-    public static CancellationTokenSource? StartDeadline(HttpContext http)
+    /// <summary>Returns the time until the client's deadline, or null without a valid deadline.</summary>
+    public static TimeSpan? ReadTimeout(HttpRequest request)
     {
         if (
-            http.Request.Headers.GrpcTimeout.ToString().AsSpan() is not [.. var digits, var unit]
+            request.Headers.GrpcTimeout.ToString().AsSpan() is not [.. var digits, var unit]
             || !long.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out var count)
         )
         {
@@ -49,18 +49,12 @@ internal static class GrpcHeaders
             'm' => 1,
             'u' => 1e-3,
             'n' => 1e-6,
-            _ => 0,
+            _ => double.NaN,
         };
 
         // Set no deadline if the timeout is invalid or too long for a timer. The client still enforces it itself.
-        if (Math.Ceiling(count * millisecondsPerUnit) is not (> 0 and <= int.MaxValue and var milliseconds))
-        {
-            return null;
-        }
-
-        var deadline = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted);
-        deadline.CancelAfter((int)milliseconds);
-        return deadline;
+        var milliseconds = Math.Ceiling(count * millisecondsPerUnit);
+        return milliseconds <= int.MaxValue ? TimeSpan.FromMilliseconds(milliseconds) : null;
     }
 
     /// <summary>Makes a response that has not started an error, in the form "Trailers-Only".</summary>

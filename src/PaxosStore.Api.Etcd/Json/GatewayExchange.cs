@@ -100,10 +100,11 @@ internal sealed class GatewayExchange(
     /// <remarks>
     /// The gateway's clients move to another member only if the connection fails or hangs, as it does when an etcd
     /// can't serve. Patroni takes a status 503 for trouble of the whole cluster. It would ask the same member again for
-    /// ten seconds, and then demote its primary.
+    /// ten seconds, and then demote its primary. But a write that may have happened gets its error, as in etcd, because
+    /// curl repeats any request whose reused connection closes without a reply.
     /// </remarks>
     internal bool MustHangUp(RpcException error) =>
-        error.HasCode(KvErrorCode.OutOfService) && !HasStarted && !http.Response.HasStarted;
+        error.HasCode(KvErrorCode.OutOfService) && !error.ForbidsRetry() && !HasStarted && !http.Response.HasStarted;
 
     /// <summary>Sends an error response.</summary>
     internal Task RefuseAsync(Status status)

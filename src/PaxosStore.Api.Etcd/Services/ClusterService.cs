@@ -3,6 +3,7 @@ using Grpc.Core;
 using PaxosStore.Api.Etcd.Calls;
 using PaxosStore.Api.Etcd.Translation;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Etcd.Services;
 
@@ -27,7 +28,7 @@ internal sealed class ClusterService(IKvStore store, IStoreAdmin admin, ReplyHea
     public override async Task<MemberAddResponse> MemberAdd(MemberAddRequest request, ServerCallContext context)
     {
         var url = PeerUrls.GetSingle(request.PeerURLs);
-        var author = context.Store().Client;
+        var author = BeginChange(context);
         var added =
             request.IsReplica || request.IsStandby
                 ? await admin.AddReplicaAsync(url, context.CancellationToken, author, request.IsStandby)
@@ -46,7 +47,7 @@ internal sealed class ClusterService(IKvStore store, IStoreAdmin admin, ReplyHea
         ServerCallContext context
     )
     {
-        await admin.RemoveMemberAsync(request.ID, context.CancellationToken, context.Store().Client);
+        await admin.RemoveMemberAsync(request.ID, context.CancellationToken, BeginChange(context));
         var status = store.Status;
         var reply = new MemberRemoveResponse { Header = CreateHeader(status) };
         reply.Members.AddRange(status.Members.Where(m => m.Id != request.ID).Select(ToWire));
@@ -60,7 +61,7 @@ internal sealed class ClusterService(IKvStore store, IStoreAdmin admin, ReplyHea
     )
     {
         var url = PeerUrls.GetSingle(request.PeerURLs);
-        await admin.UpdateMemberAsync(request.ID, url, context.CancellationToken, context.Store().Client);
+        await admin.UpdateMemberAsync(request.ID, url, context.CancellationToken, BeginChange(context));
         var status = store.Status;
         var reply = new MemberUpdateResponse { Header = CreateHeader(status) };
         reply.Members.AddRange(
@@ -75,13 +76,20 @@ internal sealed class ClusterService(IKvStore store, IStoreAdmin admin, ReplyHea
         ServerCallContext context
     )
     {
-        await admin.PromoteMemberAsync(request.ID, context.CancellationToken, context.Store().Client);
+        await admin.PromoteMemberAsync(request.ID, context.CancellationToken, BeginChange(context));
         var status = store.Status;
         var reply = new MemberPromoteResponse { Header = CreateHeader(status) };
         reply.Members.AddRange(
             status.Members.Select(m => ToWire(m.Id == request.ID ? m with { IsNonVoting = false } : m))
         );
         return reply;
+    }
+
+    /// <summary>Notes that the call may have an effect from now on, and returns the author of the change.</summary>
+    private static Author BeginChange(ServerCallContext context)
+    {
+        context.Account().Outcome = WriteOutcome.Sent;
+        return context.Store().Client;
     }
 
     private ResponseHeader CreateHeader(StoreStatus status) => headers.At(0, status.Term);

@@ -57,8 +57,8 @@ internal sealed class HttpReplyStream(
     protected override void BreakOff()
     {
         // Reset the stream with CANCEL. Abort alone sends another HTTP/2 error code, and a gRPC client whose deadline
-        // has passed would report an internal error.
-        if (Cancellation.IsCancellationRequested)
+        // has passed would report an internal error. Never do so after a write: etcd's Go client would repeat it.
+        if (Cancellation.IsCancellationRequested && !Account.Outcome.HasWritten)
         {
             http.Features.Get<IHttpResetFeature>()?.Reset(Http2Cancel);
         }

@@ -20,7 +20,6 @@ internal sealed class Failure(RpcException cause, Uri address)
     internal string Reason =>
         cause.Status.DebugException?.GetBaseException() switch
         {
-            null when Text.StartsWith("the membership change is not done", StringComparison.Ordinal) => Text,
             _ when TimedOut => "no reply in time",
 
             // A member that refuses the client's certificate, or expects TLS, closes the connection without a reason.

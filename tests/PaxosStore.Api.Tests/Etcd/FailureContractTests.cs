@@ -76,11 +76,11 @@ public sealed class FailureContractTests : IAsyncLifetime
     public async Task An_expired_deadline_returns_DeadlineExceeded()
     {
         _api.Store.Stall = new TaskCompletionSource();
-        var put = _api.Client.Kv.PutAsync(
-            new PutRequest { Key = Bytes("k") },
+        var get = _api.Client.Kv.RangeAsync(
+            new RangeRequest { Key = Bytes("k") },
             deadline: DateTime.UtcNow.AddMilliseconds(200)
         );
-        var error = await Assert.ThrowsAsync<RpcException>(() => put.ResponseAsync);
+        var error = await Assert.ThrowsAsync<RpcException>(() => get.ResponseAsync);
         Assert.Equal(StatusCode.DeadlineExceeded, error.StatusCode);
         _api.Store.Stall.SetResult();
     }

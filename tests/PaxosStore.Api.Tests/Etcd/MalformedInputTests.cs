@@ -301,7 +301,7 @@ public sealed class MalformedInputTests : IAsyncLifetime
         }
 
         _api.Store.Stall = new TaskCompletionSource();
-        Assert.Equal("4", (await PostAsync("/etcdserverpb.KV/Put", put, ("grpc-timeout", "50000u"))).Status);
+        Assert.Equal("4", (await PostAsync("/etcdserverpb.KV/Range", put, ("grpc-timeout", "50000u"))).Status);
     }
 
     [Fact]

@@ -45,6 +45,22 @@ public sealed class RefusedWriteTests : ZooKeeperTest
         Assert.Equal([Ok], await PipelineAsync(client, Delete("/busy")));
     }
 
+    /// <summary>As in ZooKeeper, only a lost connection tells a client that its write may have happened.</summary>
+    [Fact]
+    public async Task A_write_of_unknown_outcome_is_never_refused_and_closes_the_connection()
+    {
+        foreach (var code in Enum.GetValues<KvErrorCode>().Where(code => code != KvErrorCode.None))
+        {
+            Store.Fault = null;
+            using var client = await ZkClient.ConnectAsync(Host.Port);
+            Store.Fault = new KvException(code, KvOutcome.Unknown);
+
+            var errors = await PipelineAsync(client, Create("/a"), Create("/b"));
+
+            Assert.True(errors is [null, null], $"{code} gives {string.Join(", ", errors)}");
+        }
+    }
+
     [Fact]
     public async Task An_error_of_ZooKeeper_itself_stops_no_later_write()
     {
