@@ -458,7 +458,10 @@ internal sealed class Connection(
             );
             return result is SequenceResult sequence ? sequence.Results : [result];
         }
-        catch (KvException e) when (e is { Code: KvErrorCode.NoSpace or KvErrorCode.NoMemory, Outcome: KvOutcome.DidNotHappen } && commands.Count > 1)
+        catch (KvException e)
+            when (e is { Code: KvErrorCode.NoSpace or KvErrorCode.NoMemory, Outcome: KvOutcome.DidNotHappen }
+                && commands.Count > 1
+            )
         {
             // Full disks make the store refuse the whole sequence, including the deletes that would free space. So send
             // the commands one at a time.

@@ -80,8 +80,10 @@ public sealed class RepeatedWriteTests : IAsyncLifetime
                 Assert.DoesNotContain(error.Status.Detail, RepeatedTexts);
                 Assert.True(
                     (error.StatusCode, error.Trailers.GetValue("grpc-retry-pushback-ms"))
-                        is (StatusCode.Unavailable, "-1")
-                            or (StatusCode.Unknown, _),
+                        is
+                            (StatusCode.Unavailable, "-1")
+                            or
+                            (StatusCode.Unknown, _),
                     $"{fault.Code} gives {error.Status}"
                 );
 

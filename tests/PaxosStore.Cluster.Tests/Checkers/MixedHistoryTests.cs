@@ -52,7 +52,11 @@ public class MixedHistoryTests
         bool IsValid(Operation more, int before = RunOptions.MinOperations) =>
             RunOptions.IsValid(
                 before,
-                ClientCounts.Of(BlackboxRun.PlanOf(seed: 1).ClientKinds, [.. Writes, read, more], [])
+                ClientCounts.Of(
+                    BlackboxRun.PlanOf(seed: 1).ClientKinds,
+                    [.. Writes, read, read with { Api = ClientKind.Go }, more],
+                    []
+                )
             );
 
         Assert.True(IsValid(last));

@@ -20,4 +20,7 @@ public enum ClientKind
 
     /// <summary>The facade actor of PaxosStore.Akka, in a cluster whose nodes embed the members.</summary>
     Akka,
+
+    /// <summary>etcd's Go client, with its own retries and short deadlines.</summary>
+    Go,
 }

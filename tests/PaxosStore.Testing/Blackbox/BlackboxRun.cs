@@ -26,6 +26,7 @@ public sealed class BlackboxRun
     private readonly List<string> _findings = [];
     private readonly Stopwatch _clock = Stopwatch.StartNew();
     private AkkaNodes? _nodes;
+    private string? _goClient;
     private int _acknowledgedBeforeFaults;
     private double _rate;
     private long _events;
@@ -52,6 +53,7 @@ public sealed class BlackboxRun
 
     private async Task<RunOutcome> RunAsync()
     {
+        _goClient = _plan.ClientKinds.Contains(ClientKind.Go) ? await GoClient.BuildAsync() : null;
         using var network = new PeerNetwork(_counts);
         using var nodes = _plan.IsAkka ? new AkkaNodes(network, _plan.Nodes) : null;
         _nodes = nodes;
@@ -238,6 +240,10 @@ public sealed class BlackboxRun
                 load.Add(random => new ZooKeeperClient(access, random));
                 load.Add(random => new DotNetClient(access, random));
                 load.Add(random => new HttpFacadeClient(access, random));
+                if (_goClient is { } program)
+                {
+                    load.Add(random => new GoClient(program, access, random));
+                }
             }
         }
     }

@@ -37,6 +37,11 @@ internal static class FaultTools
             yield return "no libfaketime: clocks are not shifted";
         }
 
+        if (!GoPrograms.AreAvailable)
+        {
+            yield return "no Go with etcd's client library: no client lets its deadlines end writes";
+        }
+
         if (!Sandbox)
         {
             yield return "no sandbox, which needs root: disks don't fill up, and packets are not lost (connections "

@@ -1,6 +1,7 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using PaxosStore.Testing.History;
+using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Testing.Blackbox;
 
@@ -50,7 +51,7 @@ public sealed record RunPlan
     /// <summary>Gets the kinds of clients. An embedded member serves neither Consul's nor ZooKeeper's API.</summary>
     [JsonIgnore]
     public IReadOnlyList<ClientKind> ClientKinds =>
-        IsAkka ? [ClientKind.Etcd, ClientKind.Akka] : [.. Enum.GetValues<ClientKind>().Except([ClientKind.Akka])];
+        IsAkka ? [ClientKind.Etcd, ClientKind.Akka] : [.. Enum.GetValues<ClientKind>().Where(CanUseServers)];
 
     /// <summary>Gets whether the cluster starts from an <see cref="OldBackup"/>.</summary>
     public bool IsOld { get; init; }
@@ -113,4 +114,7 @@ public sealed record RunPlan
             ? plan
             : throw new FormatException("the plan has several restores; the checkers allow one");
     }
+
+    private static bool CanUseServers(ClientKind kind) =>
+        kind == ClientKind.Go ? GoPrograms.AreAvailable : kind != ClientKind.Akka;
 }

@@ -114,12 +114,8 @@ internal static class ClientsCommand
         }
     }
 
-    private static async Task BuildGoProgramAsync(string directory)
-    {
-        string[] variables = ["GO111MODULE=off", "GOPATH=/usr/share/gocode", "CGO_ENABLED=0"];
-        string[] build = [.. variables, "go", "build", "-o", Path.Combine(directory, "etcd-client"), "etcd.go"];
-        (await Programs.RunAsync("env", build, timeout: Timeout, directory: ResultTable.Sources)).EnsureSuccess();
-    }
+    private static Task<string> BuildGoProgramAsync(string directory) =>
+        GoPrograms.BuildAsync(Path.Combine(ResultTable.Sources, "etcd.go"), Path.Combine(directory, "etcd-client"));
 
     private static Task<ProgramResult> RunIsolatedAsync(string server, Row row, string directory)
     {
