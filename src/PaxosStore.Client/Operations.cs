@@ -42,6 +42,9 @@ public sealed record RangeOperation(KeyRange Range) : Operation
 
     /// <summary>Leaves out the keys created after this revision; 0 for no filter.</summary>
     public long MaxCreateRevision { get; init; }
+
+    /// <summary>Leaves out the keys last changed before this revision; 0 for no filter.</summary>
+    public long MinModRevision { get; init; }
 }
 
 /// <summary>The order of a range's entries.</summary>

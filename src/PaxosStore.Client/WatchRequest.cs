@@ -16,7 +16,13 @@ public sealed record WatchRequest(KeyRange Range)
 /// </summary>
 /// <param name="Revision">The watch has reported all changes up to and including this revision.</param>
 /// <param name="Events">The changes, in order.</param>
-public sealed record WatchBatch(long Revision, IReadOnlyList<WatchEvent> Events);
+public sealed record WatchBatch(long Revision, IReadOnlyList<WatchEvent> Events)
+{
+    /// <summary>
+    /// In a watch's first batch, an ID that changes when the store is restored or created anew. etcd has none.
+    /// </summary>
+    public string? Incarnation { get; init; }
+}
 
 /// <summary>A change of one key.</summary>
 /// <param name="Kind">The kind of change.</param>

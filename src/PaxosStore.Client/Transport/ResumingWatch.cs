@@ -130,7 +130,7 @@ internal sealed class ResumingWatch(Connection connection, WatchRequest request)
             _nextRevision = reply.Header.Revision + 1;
         }
 
-        return new WatchBatch(_nextRevision - 1, []);
+        return new WatchBatch(_nextRevision - 1, []) { Incarnation = incarnation };
     }
 
     // etcd sends no incarnation header, so the only sign of a restored or recreated store is a revision that has gone

@@ -28,6 +28,7 @@ internal static class ToWire
             CountOnly = operation.CountOnly,
             Serializable = operation.Serializable,
             MaxCreateRevision = operation.MaxCreateRevision,
+            MinModRevision = operation.MinModRevision,
         };
 
     internal static Wire.PutRequest Put(PutOperation operation)
