@@ -51,12 +51,17 @@ internal static class RangeQueries
         }
 
         var sorted = op.Target != SortTarget.Key;
-        var visits = !sorted && op.Limit > 0 && !HasFilters(op) ? Math.Min(count, op.Limit) : count;
-        reader.Budget?.Charge(visits * MemoryFactors.SelectedKeyBytes, visits * IReadBudget.VisitBytes);
-        var collector = new Collector(op, count, unlimited: sorted);
 
-        // A key that was created since a revision has also changed since then.
+        // A key that was created since a revision has also changed since then. The walk skips the subtrees without such
+        // a key, so it pays as it goes. Otherwise the last change among a million keys would cost as much as them all.
         var changedSince = Math.Max(op.MinModRevision, op.MinCreateRevision);
+        if (changedSince <= 0)
+        {
+            var visits = !sorted && op.Limit > 0 && !HasFilters(op) ? Math.Min(count, op.Limit) : count;
+            reader.Budget?.ChargeSelection(visits);
+        }
+
+        var collector = new Collector(op, count, unlimited: sorted) { Budget = changedSince > 0 ? reader.Budget : null };
         KeyTree.Walk(reader.Root, range, at, ref collector, !sorted && op.Order == SortOrder.Descend, changedSince);
         var versions = new KeyList(collector.Versions);
         if (!sorted)
@@ -102,6 +107,9 @@ internal static class RangeQueries
             return version.Value.Load(loaded);
         }
     }
+
+    private static void ChargeSelection(this IReadBudget budget, long keys) =>
+        budget.Charge(keys * MemoryFactors.SelectedKeyBytes, keys * IReadBudget.VisitBytes);
 
     private static KeySelection Limit(KeyList versions, RangeOp op, long count)
     {
@@ -178,8 +186,12 @@ internal static class RangeQueries
 
         public List<KeyReference> Versions { get; }
 
+        /// <summary>Pays for each visit, unless the caller has paid for them all.</summary>
+        public IReadBudget? Budget { get; init; }
+
         public bool Visit(KeyVersion version, KeyReference reference)
         {
+            Budget?.ChargeSelection(1);
             if (_op.MaxModRevision != 0 && version.ModRevision > _op.MaxModRevision)
             {
                 return true;

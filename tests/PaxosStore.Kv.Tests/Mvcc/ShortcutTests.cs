@@ -122,6 +122,22 @@ public sealed class ShortcutTests
         string DrawKey() => $"{random.Next(2_000):D4}";
     }
 
+    [Fact]
+    public void A_read_of_recent_changes_pays_for_no_old_keys()
+    {
+        var store = StateMachineHarness.WithSharedKeys();
+        for (var key = 0; key < 5_000; key++)
+        {
+            store.Put($"k/{key}", "value");
+        }
+
+        var counter = new VisitCounter();
+        var recent = new RangeOp(Bytes.Range("k/", "k0")) { MinModRevision = store.View.Revision - 9 };
+
+        Assert.Equal(10, store.View.WithBudget(counter).Range(recent).Kvs.Length);
+        Assert.InRange(counter.ScannedBytes / IReadBudget.VisitBytes, 10, 200);
+    }
+
     [Theory]
     [InlineData("/")]
     [InlineData("/1")]
@@ -176,6 +192,12 @@ public sealed class ShortcutTests
     {
         public int Visits { get; private set; }
 
-        public void Charge(long allocatedBytes, long scannedBytes) => Visits += scannedBytes > 0 ? 1 : 0;
+        public long ScannedBytes { get; private set; }
+
+        public void Charge(long allocatedBytes, long scannedBytes)
+        {
+            Visits += scannedBytes > 0 ? 1 : 0;
+            ScannedBytes += scannedBytes;
+        }
     }
 }
