@@ -56,7 +56,7 @@ internal static class ShopSetup
         akka.WithShardRegion<Subscription>(
             "subscriptions",
             customer => Props.Create<Subscription>(customer),
-            HashCodeMessageExtractor.Create(maxNumberOfShards: 10, message => (message as Subscribe)?.Customer),
+            HashCodeMessageExtractor.Create(maxNumberOfShards: 10, message => (message as IForCustomer)?.Customer),
             new ShardOptions
             {
                 StateStoreMode = StateStoreMode.DData,
@@ -64,6 +64,7 @@ internal static class ShopSetup
                 RememberEntitiesStore = RememberEntitiesStore.Eventsourced,
             }
         );
+        akka.WithSingleton<Revenue>("revenue", (_, registry, _) => Props.Create<Revenue>(registry.Get<Subscription>()));
         akka.WithActors(
             (system, registry) => system.ActorOf(Props.Create<SignUp>(registry.Get<Subscription>(), newCustomers))
         );

@@ -1,6 +1,7 @@
 using Akka.Actor;
 using Akka.Event;
 using Akka.Persistence;
+using Akka.Persistence.Journal;
 
 namespace Shop.Application;
 
@@ -10,24 +11,28 @@ namespace Shop.Application;
 /// </summary>
 internal sealed class Subscription : ReceivePersistentActor, IWithTimers
 {
+    private const string IdPrefix = "subscriptions/";
     private const int Price = 10;
     private const int SnapshotInterval = 10;
 
     private Account _account = new(Month: 0, Paid: 0);
+    private long _counted;
 
     public Subscription(string customer)
     {
-        PersistenceId = $"subscriptions/{customer}";
+        PersistenceId = IdPrefix + customer;
         Recover<SnapshotOffer>(offer => _account = (Account)offer.Snapshot);
         Recover<Renewed>(Apply);
         Recover<RecoveryCompleted>(_ => Start());
         Command<Subscribe>(_ => Sender.Tell(new Subscribed(customer)));
-        Command<Tick>(_ => Persist(new Renewed(_account.Month + 1, Price), OnRenewed));
+        Command<Tick>(_ => Renew(new Renewed(_account.Month + 1, Price)));
+        Command<Counted>(counted => _counted = counted.SequenceNr);
 
         // The store keeps its keys in memory, so delete what the snapshot replaces.
         Command<SaveSnapshotSuccess>(saved =>
         {
-            DeleteMessages(saved.Metadata.SequenceNr);
+            // A projection never gets an event that is deleted before it is handled.
+            DeleteMessages(Math.Min(saved.Metadata.SequenceNr, _counted));
             DeleteSnapshots(new SnapshotSelectionCriteria(saved.Metadata.SequenceNr - 1));
         });
         Command<DeleteMessagesSuccess>(_ => { });
@@ -38,11 +43,15 @@ internal sealed class Subscription : ReceivePersistentActor, IWithTimers
 
     public ITimerScheduler Timers { get; set; } = null!;
 
+    public static string CustomerOf(string persistenceId) => persistenceId[IdPrefix.Length..];
+
     private void Start()
     {
         Console.WriteLine($"{PersistenceId} starts in month {_account.Month} and has paid {_account.Paid}");
         ScheduleTick();
     }
+
+    private void Renew(Renewed renewed) => Persist(new Tagged(renewed, [Revenue.Tag]), _ => OnRenewed(renewed));
 
     private void OnRenewed(Renewed renewed)
     {
@@ -63,7 +72,12 @@ internal sealed class Subscription : ReceivePersistentActor, IWithTimers
     private sealed record Tick;
 }
 
-internal sealed record Subscribe(string Customer);
+internal interface IForCustomer
+{
+    string Customer { get; }
+}
+
+internal sealed record Subscribe(string Customer) : IForCustomer;
 
 internal sealed record Subscribed(string Customer);
 

@@ -1,3 +1,4 @@
+using PaxosStore.AkkaNet.Persistence.Indexing;
 using PaxosStore.Client;
 
 namespace PaxosStore.AkkaNet.Persistence;
@@ -9,8 +10,9 @@ namespace PaxosStore.AkkaNet.Persistence;
 /// </remarks>
 internal sealed class EventLog(StreamSession session, CancellationToken cancellationToken)
 {
+    public const int MaxPageBytes = 1 << 20;
+
     private const int MaxTransactionBytes = 256 << 10;
-    private const int MaxPageBytes = 1 << 20;
 
     private readonly StreamKeys _keys = session.Keys;
 
@@ -78,17 +80,33 @@ internal sealed class EventLog(StreamSession session, CancellationToken cancella
     public async Task DeleteAsync(long to)
     {
         var writer = await session.GetWriterAsync(cancellationToken).ConfigureAwait(false);
-        await writer.DeleteAsync([Operation.Delete(_keys.Writes(to: to))], cancellationToken).ConfigureAwait(false);
+        Operation[] deletes = [Operation.Delete(_keys.Writes(to: to)), Operation.Delete(_keys.Origins(to))];
+        await writer.DeleteAsync(deletes, cancellationToken).ConfigureAwait(false);
+
+        var index = new IndexStore(session.Client, _keys.JournalPrefix);
+        var read = await session
+            .Client.ReadTogetherAsync(
+                [new(_keys.Writes()) { Limit = 1 }, new(_keys.Origins()), new(index.Keys.Cursor)],
+                cancellationToken
+            )
+            .ConfigureAwait(false);
+        var (next, hasOrigin, hasIndex) = (read[0].Entries, read[1].Count > 0, read[2].Count > 0);
+        if (hasIndex)
+        {
+            await index.PruneAsync(_keys.PersistenceId, cancellationToken).ConfigureAwait(false);
+        }
 
         // The sequence number may lie inside a write. Storing the rest of that write is a transaction of its own,
         // because a full store refuses every put, and must still delete the writes before it.
-        var next = new RangeOperation(_keys.Writes()) { Limit = 1 };
-        var read = await session.Client.RangeAsync(next, cancellationToken).ConfigureAwait(false);
-        if (read.Entries is [var entry] && StreamKeys.ParseWrite(entry) is var write && write.First <= to)
+        if (next is [var entry] && StreamKeys.ParseWrite(entry) is var write && write.First <= to)
         {
             var rest = StreamCodec.Split(entry)[(int)(to - write.First + 1)..];
             Operation[] replace = [Operation.Delete(entry.Key), Put(write.Last, rest.Count, StreamCodec.Join(rest))];
-            await writer.DeleteAsync(replace, cancellationToken).ConfigureAwait(false);
+
+            // The new key has a new revision. Without the old one, an index that is built later would put the rest
+            // behind events that it has caused.
+            Operation[] origin = hasOrigin ? [] : [Operation.Put(_keys.Origin(write.Last, entry.ModRevision), "")];
+            await writer.DeleteAsync([.. replace, .. origin], cancellationToken).ConfigureAwait(false);
         }
     }
 

@@ -24,6 +24,17 @@ internal static class LiveReads
         }
     }
 
+    /// <inheritdoc cref="RetryAsync{T}"/>
+    public static Task RetryAsync(Func<Task> request, CancellationToken cancellationToken) =>
+        RetryAsync(
+            async () =>
+            {
+                await request().ConfigureAwait(false);
+                return true;
+            },
+            cancellationToken
+        );
+
     /// <summary>Yields the changes after a revision. When it ends, the caller must read the keys again.</summary>
     public static async IAsyncEnumerable<WatchEvent> WatchAsync(
         IPaxosStoreClient client,

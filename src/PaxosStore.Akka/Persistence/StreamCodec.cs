@@ -1,3 +1,4 @@
+using System.Buffers.Binary;
 using Akka.Actor;
 using Akka.Configuration;
 using Akka.Persistence;
@@ -45,6 +46,21 @@ internal sealed class StreamCodec(ExtendedActorSystem system, Config pluginConfi
         return items;
     }
 
+    public static long TimestampOf(byte[] item) => BinaryPrimitives.ReadInt64LittleEndian(item);
+
+    /// <summary>Reads the tags of an event. It skips the payload, whose type this process may not have.</summary>
+    public static string[] TagsOf(byte[] item)
+    {
+        using var reader = new BinaryReader(new MemoryStream(item));
+        reader.ReadInt64(); // timestamp
+        Skip(reader); // writer
+        Skip(reader); // manifest
+        reader.ReadInt32(); // serializer
+        Skip(reader); // serializer's manifest
+        Skip(reader); // payload
+        return ReadTags(reader);
+    }
+
     public byte[] EncodeEvent(IPersistentRepresentation message) =>
         Encode(writer =>
         {
@@ -68,14 +84,8 @@ internal sealed class StreamCodec(ExtendedActorSystem system, Config pluginConfi
         var writerGuid = reader.ReadString();
         var manifest = reader.ReadString();
         var payload = ReadPayload(reader);
-        List<string> tags = [];
-        while (reader.BaseStream.Position < reader.BaseStream.Length)
-        {
-            tags.Add(reader.ReadString());
-        }
-
         var message = new Persistent(payload, sequenceNr, persistenceId, manifest, false, null, writerGuid, timestamp);
-        return (message, [.. tags]);
+        return (message, ReadTags(reader));
     }
 
     public byte[] EncodeSnapshot(object snapshot) => Join([Encode(writer => WritePayload(writer, snapshot))]);
@@ -105,6 +115,20 @@ internal sealed class StreamCodec(ExtendedActorSystem system, Config pluginConfi
         var bytes = new byte[reader.Read7BitEncodedInt()];
         reader.BaseStream.ReadExactly(bytes);
         return bytes;
+    }
+
+    private static void Skip(BinaryReader reader) =>
+        reader.BaseStream.Seek(reader.Read7BitEncodedInt(), SeekOrigin.Current);
+
+    private static string[] ReadTags(BinaryReader reader)
+    {
+        List<string> tags = [];
+        while (reader.BaseStream.Position < reader.BaseStream.Length)
+        {
+            tags.Add(reader.ReadString());
+        }
+
+        return [.. tags];
     }
 
     private void WritePayload(BinaryWriter writer, object payload)

@@ -9,15 +9,19 @@ namespace PaxosStore.AkkaNet.Persistence;
 /// <code>
 /// {prefix}{ID}/head                                          see <see cref="Persistence.Head"/>
 /// {prefix}{ID}/events/{last sequence number}-{count}-{size}  the events of one atomic write
+/// {prefix}{ID}/origin/{last sequence number}-{revision}      when a write was stored that a delete has rewritten
 /// {prefix}{ID}/snapshots/{sequence number}-{ticks}           one snapshot
 /// </code>
 /// Sequence numbers have 19 digits, so that the keys sort by them. A listing without values tells which snapshot
 /// matches a criterion, and how many bytes a page of events will have. No escaped ID has a percent sign before a
-/// lower-case letter, so the names <c>%health</c> and <c>%plugin-{identifier}/</c> can share the prefix.
+/// lower-case letter, so the names <c>%health</c>, <c>%index/</c> and <c>%plugin-{identifier}/</c> can share the
+/// prefix.
 /// </remarks>
 internal sealed partial class StreamKeys(string prefix, string persistenceId)
 {
     private readonly string _prefix = $"{prefix}{Escape(persistenceId)}/";
+
+    public string JournalPrefix => prefix;
 
     public string PersistenceId => persistenceId;
 
@@ -45,6 +49,17 @@ internal sealed partial class StreamKeys(string prefix, string persistenceId)
             ? (Unescape(match.Groups["id"].Value), match.Groups["events"].Success)
             : null;
 
+    /// <summary>Selects the keys of all streams, and none of the other names that share their prefix.</summary>
+    public static KeyRange[] AllStreams(string prefix) =>
+        [new(prefix, $"{prefix}%a"), KeyRange.Prefix(prefix) with { Start = $"{prefix}%{{" }];
+
+    /// <summary>Returns the write and the revision that a key of <see cref="Origin"/> names; null for others.</summary>
+    public static (string PersistenceId, long Last, long Revision)? ParseOrigin(string prefix, Entry entry) =>
+        OriginKey().Match(entry.Key.ToString()[prefix.Length..]) is { Success: true } match
+        && NumbersOf(entry) is [var last, var revision]
+            ? (Unescape(match.Groups["id"].Value), last, revision)
+            : null;
+
     public static WriteKey ParseWrite(Entry entry) =>
         NumbersOf(entry) is [var last, var count, var size]
             ? new WriteKey(entry.Key, last - count + 1, last, size)
@@ -64,6 +79,10 @@ internal sealed partial class StreamKeys(string prefix, string persistenceId)
     public string Write(long lastSequenceNr, int count, int size) =>
         $"{_prefix}events/{lastSequenceNr:D19}-{count}-{size}";
 
+    public string Origin(long lastSequenceNr, long revision) => $"{_prefix}origin/{lastSequenceNr:D19}-{revision}";
+
+    public KeyRange Origins(long to = long.MaxValue) => Between("origin", 0, to);
+
     public string Snapshot(long sequenceNr, DateTime timestamp) =>
         $"{_prefix}snapshots/{sequenceNr:D19}-{timestamp.Ticks}";
 
@@ -73,10 +92,10 @@ internal sealed partial class StreamKeys(string prefix, string persistenceId)
     /// <summary>Selects the snapshots between two sequence numbers, both included.</summary>
     public KeyRange Snapshots(long from = 0, long to = long.MaxValue) => Between("snapshots", from, to);
 
-    private static string Unescape(string name) =>
+    public static string Unescape(string name) =>
         Escaped().Replace(name, match => $"{(char)Convert.ToInt32(match.Value[1..], fromBase: 16)}");
 
-    private static long[] NumbersOf(Entry entry) =>
+    public static long[] NumbersOf(Entry entry) =>
         [.. Numbers().Match(entry.Key.ToString()).Groups["number"].Captures.Select(ParseNumber)];
 
     private static long ParseNumber(Capture number) => long.Parse(number.ValueSpan, CultureInfo.InvariantCulture);
@@ -93,7 +112,10 @@ internal sealed partial class StreamKeys(string prefix, string persistenceId)
     [GeneratedRegex(@"^(?!%[a-z])(?<id>[^/]+)/(head|(?<events>events)/[0-9-]+|snapshots/[0-9-]+)\z")]
     private static partial Regex StreamKey();
 
-    [GeneratedRegex("/(?<number>[0-9]{19})(-(?<number>[0-9]+))+$")]
+    [GeneratedRegex("^(?<id>[^/]+)/origin/")]
+    private static partial Regex OriginKey();
+
+    [GeneratedRegex("/(?<number>[0-9]{19})(-(?<number>[0-9]+))*$")]
     private static partial Regex Numbers();
 
     // Each key has a hyphen after its sequence number. A dot sorts right after a hyphen, so the exclusive end "{to}."

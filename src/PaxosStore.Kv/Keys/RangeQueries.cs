@@ -61,7 +61,10 @@ internal static class RangeQueries
             reader.Budget?.ChargeSelection(visits);
         }
 
-        var collector = new Collector(op, count, unlimited: sorted) { Budget = changedSince > 0 ? reader.Budget : null };
+        var collector = new Collector(op, count, unlimited: sorted)
+        {
+            Budget = changedSince > 0 ? reader.Budget : null,
+        };
         KeyTree.Walk(reader.Root, range, at, ref collector, !sorted && op.Order == SortOrder.Descend, changedSince);
         var versions = new KeyList(collector.Versions);
         if (!sorted)

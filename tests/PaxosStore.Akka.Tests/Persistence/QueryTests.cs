@@ -1,4 +1,3 @@
-using Akka;
 using Akka.Configuration;
 using Akka.Persistence.Journal;
 using Akka.Persistence.Query;
@@ -10,10 +9,8 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.AkkaNet.Tests.Persistence;
 
 /// <summary>Tests what the comparison with SQL does not observe of the read journal.</summary>
-public sealed class QueryTests : PersistenceTestKit
+public sealed class QueryTests : QueryTestKit
 {
-    private PaxosReadJournal Queries => QueriesOf(App);
-
     [Fact]
     public async Task Each_ID_is_listed_once_whatever_its_characters_and_however_many_keys_it_has()
     {
@@ -240,15 +237,4 @@ public sealed class QueryTests : PersistenceTestKit
         await (await Notebook.OpenAsync(writers, "~last")).WriteAsync("a");
         Assert.Equal(expectedIds, (await ids).Order());
     }
-
-    private static PaxosReadJournal QueriesOf(ActorSystem system) =>
-        PersistenceQuery.Get(system).ReadJournalFor<PaxosReadJournal>(PaxosReadJournal.Identifier);
-
-    private static async Task<T> NextAsync<T>(ISinkQueue<T> queue) =>
-        (await queue.PullAsync().WaitAsync(MaxWait)).Value;
-
-    private ISinkQueue<T> Pull<T>(Source<T, NotUsed> source) => source.RunWith(Sink.Queue<T>(), App);
-
-    private async Task<IReadOnlyList<T>> AllAsync<T>(Source<T, NotUsed> source) =>
-        await source.RunWith(Sink.Seq<T>(), App).WaitAsync(2 * MaxWait);
 }

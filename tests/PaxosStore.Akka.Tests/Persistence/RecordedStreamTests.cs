@@ -13,7 +13,7 @@ public sealed class RecordedStreamTests : PersistenceTestKit
 {
     private const string Id = "orders/é 1%";
 
-    private static readonly string Fixture = Path.Combine(
+    internal static readonly string Fixture = Path.Combine(
         Repository.Root,
         "tests/PaxosStore.Akka.Tests/Fixtures/stream-1.json"
     );

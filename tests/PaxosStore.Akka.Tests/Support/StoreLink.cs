@@ -7,6 +7,8 @@ namespace PaxosStore.AkkaNet.Tests.Support;
 public sealed class StoreLink(IPaxosStoreClient store) : IPaxosStoreClient
 {
     private int _openWatches;
+    private long _keysRead;
+    private long _bytesRead;
     private TaskCompletionSource? _healed;
 
     /// <summary>Runs before each request, with the name of the method.</summary>
@@ -17,6 +19,12 @@ public sealed class StoreLink(IPaxosStoreClient store) : IPaxosStoreClient
 
     /// <summary>The replies to all reads outside of transactions.</summary>
     public ConcurrentQueue<RangeResult> Reads { get; } = [];
+
+    /// <summary>The number of keys in the replies to all reads, also those of transactions.</summary>
+    public long KeysRead => Interlocked.Read(ref _keysRead);
+
+    /// <summary>The bytes of the values of those keys.</summary>
+    public long BytesRead => Interlocked.Read(ref _bytesRead);
 
     public int OpenWatches => Volatile.Read(ref _openWatches);
 
@@ -95,6 +103,13 @@ public sealed class StoreLink(IPaxosStoreClient store) : IPaxosStoreClient
         if (result is RangeResult read)
         {
             Reads.Enqueue(read);
+        }
+
+        IEnumerable<object?> parts = result is TransactionResult transaction ? transaction.Results : [result];
+        foreach (var entry in parts.OfType<RangeResult>().SelectMany(part => part.Entries))
+        {
+            Interlocked.Increment(ref _keysRead);
+            Interlocked.Add(ref _bytesRead, entry.Value.Length);
         }
 
         await After(method, cancellationToken);
