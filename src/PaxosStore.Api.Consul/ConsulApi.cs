@@ -35,7 +35,6 @@ public static class ConsulApi
             .AddSingleton<ClientNodes>()
             .AddSingleton<IClientNodes>(provider => provider.GetRequiredService<ClientNodes>())
             .AddSingleton<AclStore>()
-            .AddHostedService<PolicyCorrector>()
             .AddSingleton<JwtVerifiers>()
             .AddSingleton<QueryExecutor>()
             .AddSingleton<DnsRecursors>()

@@ -37,19 +37,6 @@ internal static partial class Log
     )]
     internal static partial void NodeLeaseNotRenewed(this ILogger logger, string node, KvErrorCode code);
 
-    [LoggerMessage(
-        LogLevel.Warning,
-        "the policy {policy} repeats a field, of which only the last counts: it has lost the rights of the others"
-    )]
-    internal static partial void PolicyCorrected(this ILogger logger, string policy);
-
-    [LoggerMessage(
-        LogLevel.Error,
-        "the policy {policy} repeats a field, grants more than its text says, and can't be corrected yet ({code}): "
-            + "remove the repetition with 'consul acl policy update'"
-    )]
-    internal static partial void PolicyNotCorrected(this ILogger logger, string policy, KvErrorCode code);
-
     [LoggerMessage(LogLevel.Error, "a DNS query could not be answered")]
     internal static partial void DnsQueryFailed(this ILogger logger, Exception reason);
 

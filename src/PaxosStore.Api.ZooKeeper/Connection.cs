@@ -341,10 +341,7 @@ internal sealed class Connection(
     {
         var commands = new List<ZnodeWriteCommand>();
         var positions = new List<int>();
-
-        // At level 1, a sequence would go on after a refused write.
-        var maxCommands = store.View.Cluster.Settings.FeatureLevel < FeatureLevel.Second ? 1 : int.MaxValue;
-        for (var i = first; i < Calls.Count && commands.Count < maxCommands; i++)
+        for (var i = first; i < Calls.Count; i++)
         {
             if (Responder.IsPureRead(Calls[i].Request) && !IsOversized(Calls[i].Request))
             {

@@ -33,6 +33,16 @@ public sealed record MemberStatus
     /// <summary>Gets the version of PaxosStore that the member runs.</summary>
     public required string Version { get; init; }
 
+    /// <summary>Gets the highest feature level that the member supports. Versions 0.1 and 0.2 do not send it.</summary>
+    public int SupportedLevel
+    {
+        get =>
+            field > 0 ? field
+            : Version is ['0', '.', '1', '.', ..] ? FeatureLevel.Initial
+            : FeatureLevel.Second;
+        init;
+    }
+
     /// <summary>Gets whether the member runs inside an application, and so has options instead of flags.</summary>
     public bool IsEmbedded { get; init; }
 

@@ -10,18 +10,15 @@ namespace PaxosStore.Kv;
 /// </summary>
 public static class InheritedApis
 {
-    /// <summary>Returns those APIs. Level 1 does not record who has opened an API, so it has none.</summary>
+    /// <summary>Returns those APIs.</summary>
     public static IEnumerable<ClientApi> Find(KvView view) =>
-        view.Auth.Enabled && view.Cluster.Settings.FeatureLevel >= FeatureLevel.Second
+        view.Auth.Enabled
             ? Enum.GetValues<ClientApi>().Where(api => view.Auth.IsOpen(api) && !view.Auth.Apis.WasOpenedByName(api))
             : [];
 
-    /// <summary>Returns those that can close without a lockout: nobody serves them, or has used them.</summary>
-    /// <param name="view">The state.</param>
-    /// <param name="served">The APIs that any member serves, or null unless all members have said so.</param>
-    public static IEnumerable<ClientApi> FindUnused(KvView view, IReadOnlyCollection<ClientApi>? served) =>
-        Find(view)
-            .Where(api => served?.Contains(api) == false || GetRanges(view, api).All(r => view.LastChange(r) == 0));
+    /// <summary>Returns whether anybody has written to the data of Consul's or ZooKeeper's API.</summary>
+    public static bool WasUsed(KvView view, ClientApi api) =>
+        GetRanges(view, api).Any(range => view.LastChange(range) != 0);
 
     private static KeyRange[] GetRanges(KvView view, ClientApi api) =>
         api == ClientApi.Consul

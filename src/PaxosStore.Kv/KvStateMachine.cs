@@ -38,9 +38,6 @@ public sealed class KvStateMachine
     /// <summary>The state after the last batch. <see cref="Apply"/> swaps it once per batch.</summary>
     public KvView View => Watches.View;
 
-    /// <summary>The first thing that a replay has met whose effect may differ from that in <see cref="Format1"/>.</summary>
-    public string? Format1Difference { get; private set; }
-
     /// <summary>Watchers of the event history.</summary>
     public WatchHub Watches { get; }
 
@@ -86,6 +83,9 @@ public sealed class KvStateMachine
     /// requests reach the limit.
     /// </summary>
     internal long Share { get; set; } = Costs.UnitsPerShare;
+
+    /// <summary>Gets or sets who watches the steps of each batch, or null.</summary>
+    internal IApplyObserver? Observer { get; set; }
 
     /// <summary>The usage by which commands are refused, for each of <see cref="KvView.Quotas"/>.</summary>
     internal IReadOnlyList<Footprint> CountedUsage => Store.Prefixes.Used;
@@ -314,12 +314,9 @@ public sealed class KvStateMachine
         var applied = envelopes.Length == 0 ? [] : new AppliedCommand[envelopes.Length];
         for (var i = 0; i < envelopes.Length; i++)
         {
-            var before = BeginFormat1Step();
+            Observer?.OnApplying(_state);
             applied[i] = ApplyOnce(envelopes[i], i);
-            if (before is not null)
-            {
-                Format1Difference ??= Format1.FindDifference(_state, before.Value, envelopes[i].Command, applied[i]);
-            }
+            Observer?.OnApplied(_state, envelopes[i].Command, applied[i]);
         }
 
         StoreCompactions();
@@ -371,16 +368,14 @@ public sealed class KvStateMachine
             return;
         }
 
+        Observer?.OnExpiring(_state);
+        Store.Leases.GranteeOwnsAll = _state.Rules.CallerOwnsAllLeases;
+
         // Compact before the batch writes anything. A compaction afterwards could discard the batch's own events before
         // any watcher has had a chance to read them.
-        var before = BeginFormat1Step();
-        if (before is null)
+        if (_state.Rules.CompactsUnderPressure)
         {
             _state.Quota.CompactUnderPressure();
-        }
-        else
-        {
-            Format1Difference ??= Format1.FindCompaction(_state);
         }
 
         var maxWork = _state.Work + Costs.UnitsPerShare;
@@ -396,17 +391,7 @@ public sealed class KvStateMachine
         }
 
         _state.Quota.Reevaluate();
-        if (before is not null)
-        {
-            Format1Difference ??= Format1.FindDifference(_state, before.Value);
-        }
-    }
-
-    /// <summary>Returns null unless the state follows the rules of <see cref="Format1"/>.</summary>
-    private Format1.Before? BeginFormat1Step()
-    {
-        Store.Leases.GranteeOwnsAll = _state.Rules.CallerOwnsAllLeases;
-        return _state.Cluster.IsFormat1 ? Format1.Begin(_state) : null;
+        Observer?.OnExpired(_state);
     }
 
     private AppliedCommand ApplyOnce(CommandEnvelope envelope, int index)
@@ -454,6 +439,7 @@ public sealed class KvStateMachine
         var author = Store.Author = AuthorOf(envelope.Command);
         var recorder = new TimelineRecorder(_state);
         Store.Leases.Grantee = GranteeOf(envelope.Command);
+        Store.Leases.GranteeOwnsAll = _state.Rules.CallerOwnsAllLeases;
         var result = _state.Run(envelope.Command);
         Store.Leases.Grantee = default;
         recorder.Record(author);

@@ -36,13 +36,6 @@ public sealed record DatabaseStatus
 /// <summary>The member for which an <see cref="IJournalWriter"/> writes.</summary>
 public interface IJournalOwner
 {
-    /// <summary>Gets whether version 0.1 still accepts the directory, and so must find the journal.</summary>
-    bool MayRollBack { get; }
-
-    /// <summary>Durably records that the journal exists, before this process's first write counts.</summary>
-    /// <exception cref="IOException">The disk has failed.</exception>
-    void OnFirstWrite(long number);
-
     /// <summary>Takes a write that the database has confirmed, before its votes leave.</summary>
     void OnWritten(long number);
 

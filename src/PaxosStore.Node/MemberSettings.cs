@@ -116,6 +116,9 @@ public sealed record MemberSettings
     /// <summary>The highest feature level that this member understands.</summary>
     public int MaxFeatureLevel { get; init; } = FeatureLevel.Latest;
 
+    /// <summary>The lowest feature level at which this member serves, and that its peers must support.</summary>
+    internal int MinFeatureLevel => Math.Min(FeatureLevel.Oldest, MaxFeatureLevel);
+
     /// <summary>How much history this member asks the cluster to keep.</summary>
     public Retention Retention { get; init; } = Retention.Default;
 
@@ -245,7 +248,7 @@ public sealed record MemberSettings
             MembersMoved = values.Get<bool>("members-moved"),
             MaxNonVoting = values.Get<int>("max-learners"),
             QuotaBytes = ReadQuota(values.Get<long>("quota-backend-bytes")),
-            MaxFeatureLevel = values.Get<int?>("max-feature-level") ?? FeatureLevel.Latest,
+            MaxFeatureLevel = ReadMaxFeatureLevel(values),
             SnapshotCount = values.Get<int>("snapshot-count"),
             HistoryRetention = values.Get<TimeSpan>("history-retention"),
             HistoryBytes = values.Get<long>("history-max-bytes"),
@@ -330,6 +333,17 @@ public sealed record MemberSettings
         };
 
     // As in etcd: 0 means the default, and a negative number no quota.
+    private static int ReadMaxFeatureLevel(OptionValues values) =>
+        (values.Get<int?>("max-feature-level") ?? FeatureLevel.Latest) switch
+        {
+            < FeatureLevel.Oldest and var level => throw new MemberStartupException(
+                $"max-feature-level is {level}, but this version runs only from level {FeatureLevel.Oldest} on. Remove "
+                    + "the option from all members, and restart them with the previous version before you upgrade. Or "
+                    + "stop all members, and start them with this version without the option"
+            ),
+            var level => level,
+        };
+
     private static long ReadQuota(long bytes) =>
         bytes switch
         {

@@ -59,7 +59,7 @@ internal sealed class JournalWriter(SqlStorage storage, IWriterSession session, 
 
     private CancellationToken Stopping => _stopping.Token;
 
-    private bool ShouldMove => _former >= FormerRows.Oldest && !_owner!.MayRollBack;
+    private bool ShouldMove => _former >= FormerRows.Oldest;
 
     public (Config Config, ActorSystemSetup Setup) AddPlugin(Config config, ActorSystemSetup setup) =>
         storage.AddPlugin(
@@ -122,11 +122,6 @@ internal sealed class JournalWriter(SqlStorage storage, IWriterSession session, 
             if (_lastRow != number)
             {
                 throw new SessionException($"it has confirmed write {number}, but does not have it", mayPass: true);
-            }
-
-            if (_lastWrite == _lastWriteAtStart)
-            {
-                _owner!.OnFirstWrite(number);
             }
 
             _owner!.OnWritten(number);

@@ -6,6 +6,7 @@ using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Restore;
+using PaxosStore.Kv.Retired;
 using PaxosStore.Kv.Space;
 using PaxosStore.Kv.Users;
 using PaxosStore.Kv.Znodes;
@@ -206,11 +207,13 @@ public partial class ApplyCostTests
         typeof(AclBindingRuleDeleteCommand),
         typeof(AlarmCommand),
         typeof(ConfigureCommand),
+        typeof(EndFormat1Command),
         typeof(FireEventCommand),
         typeof(ForgetMemberCommand),
         typeof(OpenClientSessionCommand),
         typeof(PublishMemberCommand),
         typeof(PublishSettingsCommand),
+        typeof(RecordDataVersionCommand),
         typeof(RecordPromotionCommand),
         typeof(RegisterClientCommand),
         typeof(QueryDeleteCommand),

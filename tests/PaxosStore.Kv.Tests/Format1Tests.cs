@@ -2,6 +2,7 @@ using System.IO.Compression;
 using System.Text.Json;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Retired;
 using Repository = PaxosStore.Testing.Processes.Repository;
 
 namespace PaxosStore.Kv.Tests;
@@ -31,9 +32,9 @@ public class Format1Tests
     public void A_command_removes_the_mark_and_leaves_no_trace()
     {
         var (marked, plain) = (new KvStateMachine(), new KvStateMachine());
-        Format1.Mark(marked);
+        Format1Replay.Mark(marked);
         var log = new List<LogBatch>();
-        new StateMachineHarness(log).Run(new ForgetMemberCommand(ClusterMetadata.Format1MarkId));
+        new StateMachineHarness(log).Run(new EndFormat1Command());
 
         log.ForEach(batch => marked.Apply(batch));
         log.ForEach(batch => plain.Apply(batch));
@@ -41,14 +42,30 @@ public class Format1Tests
         Assert.Equal(plain.View.ComputeDigest(), marked.View.ComputeDigest());
     }
 
+    /// <summary>Version 0.2 has written such snapshots, and may read ours after a rollback.</summary>
+    [Fact]
+    public void A_snapshot_holds_the_mark_as_the_settings_of_no_member()
+    {
+        var (marked, asStored) = (new KvStateMachine(), new KvStateMachine());
+        Format1Replay.Mark(marked);
+        asStored.Rebuild(state =>
+            state.Cluster = state.Cluster with
+            {
+                Published = state.Cluster.Published.Add(0x666F_726D_6174_2D31, default),
+            }
+        );
+
+        var bytes = Bytes.Snapshot(asStored.View);
+
+        Assert.Equal(bytes, Bytes.Snapshot(marked.View));
+        var loaded = Bytes.Restore(bytes).View.Cluster;
+        Assert.Equal((DataVersion.Format1, 0), (loaded.DataVersion, loaded.Published.Count));
+    }
+
     private static (long? WrongSlot, string? Difference) Replay(History history, bool isMarked)
     {
         var machine = new KvStateMachine();
-        if (isMarked)
-        {
-            Format1.Mark(machine);
-        }
-
+        var replay = isMarked ? Format1Replay.Begin(machine) : null;
         foreach (var (batch, effect) in history.Log.Zip(history.Effects))
         {
             var results = new ByteWriter(256);
@@ -57,7 +74,7 @@ public class Format1Tests
                 applied.Result.Write(results);
             }
 
-            if (machine.Format1Difference is { } difference)
+            if (replay?.Difference is { } difference)
             {
                 return (null, difference);
             }

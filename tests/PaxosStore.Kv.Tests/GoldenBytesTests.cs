@@ -6,6 +6,7 @@ using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Restore;
+using PaxosStore.Kv.Retired;
 using PaxosStore.Kv.Space;
 using PaxosStore.Kv.Users;
 using PaxosStore.Kv.Znodes;
@@ -240,6 +241,8 @@ public class GoldenBytesTests
             "5801690173010101770103",
             new AclPolicyRulesCommand("i", "s", [new(AclResource.Service, "w", true, Access.ReadWrite)])
         ),
+        ("34312D74616D726F66", new EndFormat1Command()),
+        ("8C030700000000000000", new RecordDataVersionCommand(DataVersion.UnusedApisClosed, 7)),
         ("23010161", new AclDeleteCommand(true, "a")),
         ("2B0A0178016E0601033135730801016101016200", new SessionCreateCommand(Session)),
         ("2C0A", new SessionRenewCommand(5)),
@@ -350,19 +353,21 @@ public class GoldenBytesTests
         }
     }
 
-    /// <summary>A member of level 1 stops at a tag that it does not know, so no peer may propose one.</summary>
+    /// <summary>An older member stops at a tag that it does not know, so no peer may propose one.</summary>
     [Fact]
-    public void A_command_that_level_1_lacks_requires_a_later_level()
-    {
-        const byte LastTagOfLevel1 = 67;
-
+    public void A_command_requires_the_level_that_has_added_its_tag() =>
         Assert.All(Commands.Select(row => row.Command), command =>
         {
             var writer = new ByteWriter(256);
             command.Write(writer);
-            Assert.True(writer.Written[0] <= LastTagOfLevel1 || command.RequiredLevel() > FeatureLevel.Initial);
+            var level = writer.Written[0] switch
+            {
+                <= 67 => FeatureLevel.Initial,
+                80 or 88 or 96 => FeatureLevel.Second,
+                _ => FeatureLevel.Third,
+            };
+            Assert.InRange(command.RequiredLevel(), level, FeatureLevel.Latest);
         });
-    }
 
     [Fact]
     public void Results_and_events_match_their_golden_bytes()

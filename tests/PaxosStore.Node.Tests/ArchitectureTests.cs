@@ -29,6 +29,7 @@ public class ArchitectureTests
         $"{Root}.Disk.History",
         $"{Root}.Disk.Snapshots",
         $"{Root}.Disk",
+        $"{Root}.Lifecycle.Migrations",
         $"{Root}.Rules.Requests",
         $"{Root}.Rules",
         $"{Root}.Network.Transport",

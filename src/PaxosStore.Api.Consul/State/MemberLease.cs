@@ -90,8 +90,7 @@ internal sealed class MemberLease(IKvStore store, ConsulOptions options, TimePro
     /// </summary>
     private List<MemberInfo> FindLocalMembers()
     {
-        // Version 0.1 renews no such lease. After a rollback, the node would be critical for good.
-        if (!options.RunsChecks || !store.HasState || store.View.Cluster.Settings.FeatureLevel < FeatureLevel.Second)
+        if (!options.RunsChecks || !store.HasState)
         {
             return [];
         }

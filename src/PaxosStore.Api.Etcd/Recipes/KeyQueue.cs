@@ -86,7 +86,6 @@ internal sealed class KeyQueue(CallerStore store)
             lease,
             created,
             outcome.Succeeded,
-            existing?.ModRevision > created,
             existing?.Value ?? value,
             first.CreateRevision == created,
             result
@@ -112,8 +111,8 @@ internal sealed class KeyQueue(CallerStore store)
         }
     }
 
-    /// <summary>Protects an entry from <see cref="LeaveAsync"/>. Returns false if it is already deleted.</summary>
-    internal async ValueTask<bool> TryClaimAsync(
+    /// <summary>Gives an entry another value. Returns false if it is already deleted.</summary>
+    internal async ValueTask<bool> TryUpdateAsync(
         QueueEntry entry,
         ReadOnlyMemory<byte> value,
         CancellationToken cancellation
@@ -125,7 +124,7 @@ internal sealed class KeyQueue(CallerStore store)
         return ((TxnResult)result.Op).Succeeded;
     }
 
-    /// <summary>Removes the entry from its queue, unless it is first or another call has claimed it.</summary>
+    /// <summary>Removes the entry from its queue, unless it is first or somebody has written it since.</summary>
     internal Task LeaveAsync(QueueEntry entry, TimeProvider time)
     {
         var key = KeyRange.SingleKey(entry.Key);
@@ -136,8 +135,8 @@ internal sealed class KeyQueue(CallerStore store)
             entry.Created - 1,
             default
         );
-        var isUnclaimed = new Comparison(key, CompareTarget.Mod, CompareResult.Equal, entry.Created, default);
-        var leave = new TxnOp([isUnclaimed], [new DeleteRangeOp(key)], []);
+        var isUnchanged = new Comparison(key, CompareTarget.Mod, CompareResult.Equal, entry.Created, default);
+        var leave = new TxnOp([isUnchanged], [new DeleteRangeOp(key)], []);
         return store.UndoAsync(new WriteCommand(new TxnOp([isFirst], [], [leave])), time);
     }
 
@@ -209,7 +208,6 @@ internal sealed class KeyQueue(CallerStore store)
 /// <param name="Lease">The key's lease.</param>
 /// <param name="Created">The key's create revision.</param>
 /// <param name="IsNew">Whether this call created the key.</param>
-/// <param name="IsClaimed">Whether the key was written after its creation, so that no clean-up deletes it.</param>
 /// <param name="Value">The key's value.</param>
 /// <param name="IsFirst">Whether the entry was first in the queue when the call joined.</param>
 /// <param name="Result">The store's reply.</param>
@@ -219,7 +217,6 @@ internal sealed record QueueEntry(
     long Lease,
     long Created,
     bool IsNew,
-    bool IsClaimed,
     ReadOnlyMemory<byte> Value,
     bool IsFirst,
     KvResult Result

@@ -12,9 +12,8 @@ namespace PaxosStore.Api.Etcd.Recipes;
 /// <item>The first member wakes and deletes the entry, so the next client holds the lock too.</item>
 /// </list>
 /// The retry may use its library's own recipe, which only reads the entry. So a clean-up leaves an entry that is first:
-/// its lease holds the lock, as if the call had succeeded and its reply were lost. A retry through this service also
-/// writes the key before it reports success, and a clean-up deletes only a key that nobody has written since its
-/// creation. That protects the retry from a member of version 0.1. If the clean-up comes first, the retry joins again.
+/// its lease holds the lock, as if the call had succeeded and its reply were lost. If the clean-up comes first, a retry
+/// through this service joins again.
 /// </remarks>
 /// <param name="caller">The store.</param>
 /// <param name="name">The queue.</param>
@@ -73,9 +72,11 @@ internal sealed class QueueCall(
             return null;
         }
 
-        var wanted = value ?? entry.Value;
-        var isSettled = entry.IsNew || (entry.IsClaimed && wanted.Span.SequenceEqual(entry.Value.Span));
-        return isSettled || await _queue.TryClaimAsync(entry, wanted, cancellation) ? new QueueHead(entry, view) : null;
+        // An entry that an earlier call has made may have another value.
+        var isSettled = value is not { } wanted || wanted.Span.SequenceEqual(entry.Value.Span);
+        return isSettled || await _queue.TryUpdateAsync(entry, value!.Value, cancellation)
+            ? new QueueHead(entry, view)
+            : null;
     }
 
     private async Task CleanUpAsync(QueueLease session, TimeProvider time)

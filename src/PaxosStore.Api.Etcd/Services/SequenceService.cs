@@ -92,8 +92,7 @@ internal sealed class SequenceService(KvService kv, ReplyHeaders headers, IOptio
             commands.Add(next);
         }
 
-        var command = new SequenceCommand(commands.ToImmutable()) { StopsAtRefusal = true };
-        return commands.Count > 1 && command.RequiredLevel() <= view.Cluster.Settings.FeatureLevel ? command : null;
+        return commands.Count > 1 ? new SequenceCommand(commands.ToImmutable()) { StopsAtRefusal = true } : null;
     }
 
     /// <summary>Returns null for an invalid transaction, which gets its error when it is the first.</summary>

@@ -38,9 +38,6 @@ public sealed class CatalogView(KvView view, CatalogIndex? index = null)
     public IEnumerable<Recorded<AclPolicy>> Policies =>
         AclPolicy.BuiltIn.Select(FromStart).Concat(All(CatalogKeys.Of(CatalogKeys.Policies), AclPolicy.Read));
 
-    /// <summary>Gets the revision of the last change to a policy.</summary>
-    public long PolicyRevision => LastChange(CatalogKeys.Policies);
-
     /// <summary>All ACL tokens by accessor, expired ones included.</summary>
     public IEnumerable<Recorded<AclToken>> Tokens => All(CatalogKeys.Of(CatalogKeys.Tokens), AclToken.Read);
 

@@ -6,7 +6,7 @@ namespace PaxosStore.Kv.Machine;
 /// </summary>
 public static class FeatureLevel
 {
-    /// <summary>The level of version 0.1. Every version understands it.</summary>
+    /// <summary>The level of version 0.1.</summary>
     public const int Initial = 1;
 
     /// <summary>The level of version 0.2.</summary>
@@ -17,6 +17,12 @@ public static class FeatureLevel
 
     /// <summary>The highest level that this version understands.</summary>
     public const int Latest = Third;
+
+    /// <summary>
+    /// The lowest level at which this version serves clients, and beside whose members it runs: a rolling upgrade spans
+    /// one level. Stored data of all lower levels opens too.
+    /// </summary>
+    public const int Oldest = Latest - 1;
 
     /// <summary>The highest level that can no longer change. Tests replay recordings of all levels up to it.</summary>
     public const int Frozen = Second;

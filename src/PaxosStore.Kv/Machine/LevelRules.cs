@@ -27,6 +27,7 @@ internal sealed record LevelRules
         HasAgentLeases = false,
         ReservesZnodeTimers = false,
         CallerOwnsAllLeases = true,
+        CompactsUnderPressure = false,
     };
 
     /// <summary>Whether the state records that an administrator has opened an API by name.</summary>
@@ -48,6 +49,9 @@ internal sealed record LevelRules
     /// Whether timers and Consul's sessions count as leases of their caller, and no lease as one of an application.
     /// </summary>
     public bool CallerOwnsAllLeases { get; private init; }
+
+    /// <summary>Whether a batch begins with a compaction if the history takes space that the data needs.</summary>
+    public bool CompactsUnderPressure { get; private init; } = true;
 
     /// <summary>Returns the rules of a feature level.</summary>
     public static LevelRules Of(int level) =>

@@ -45,7 +45,8 @@ internal sealed class PaxosKvStore : IKvStore
     /// <summary>
     /// Whether the first linearizable read has completed. Journal replay is not enough to serve clients: the last
     /// entries may be chosen without being marked as such, and one of them may have enabled authentication. A new
-    /// cluster must also have its settings, or its first requests would meet feature level 1 and no quota.
+    /// cluster must also have its settings, or its first requests would meet feature level 1 and no quota. A cluster
+    /// that has skipped a release must have risen to a level whose commands the APIs send.
     /// </summary>
     public bool HasState => _context.Facts.HasCaughtUp;
 
@@ -185,11 +186,15 @@ internal sealed class PaxosKvStore : IKvStore
 
     public IKvWatcher Watch(WatchSpec spec) => State.Watches.Open(spec);
 
+    /// <summary>Returns whether a state has what <see cref="HasState"/> waits for.</summary>
+    public bool CanServe(KvView view) =>
+        view.Cluster.IsConfigured && view.Cluster.Settings.FeatureLevel >= _context.Settings.MinFeatureLevel;
+
     /// <summary>Reads linearizably, also in a new cluster that has no settings yet.</summary>
     public async Task<KvView> CatchUpAsync(CancellationToken cancellation)
     {
         var view = await ReadLatestAsync(cancellation).ConfigureAwait(false);
-        if (view.Cluster.IsConfigured)
+        if (CanServe(view))
         {
             _hasCaughtUp.Publish(true);
         }
@@ -203,7 +208,7 @@ internal sealed class PaxosKvStore : IKvStore
     private async Task<KvView> WaitForStateAsync(CancellationToken cancellation)
     {
         var view = await CatchUpAsync(cancellation).ConfigureAwait(false);
-        if (view.Cluster.IsConfigured)
+        if (CanServe(view))
         {
             return view;
         }

@@ -4,6 +4,7 @@ using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Facts;
+using PaxosStore.Node.Lifecycle.Migrations;
 
 namespace PaxosStore.Node.Rules;
 
@@ -22,6 +23,10 @@ namespace PaxosStore.Node.Rules;
 /// A new cluster has no older version to return to, so its voters record their own levels at once. Its first
 /// <see cref="ConfigureCommand"/> waits for all of them, and no member serves before that command.
 /// </para>
+/// <para>
+/// A cluster that has skipped a release was stopped for its upgrade. No member serves at its old level, so a majority
+/// raises that level without waiting for the others.
+/// </para>
 /// </remarks>
 /// <param name="member">The member's facts.</param>
 /// <param name="attributes">Its name and addresses.</param>
@@ -34,6 +39,9 @@ internal sealed class HousekeepingRules(MemberFacts member, MemberAttributes att
 
     /// <summary>How long a new cluster waits for the settings of an initial member.</summary>
     public required TimeSpan MaxWaitForVoters { get; init; }
+
+    /// <inheritdoc cref="MemberSettings.MinFeatureLevel"/>
+    public int MinLevel { get; init; } = FeatureLevel.Oldest;
 
     /// <summary>Returns the feature level that the directory must record before the next command is proposed.</summary>
     public int GetLevelToStore(KvView view, PublishedSettings own)
@@ -49,7 +57,7 @@ internal sealed class HousekeepingRules(MemberFacts member, MemberAttributes att
 
     /// <summary>
     /// Returns the next command. Returns null once the member's own settings are published and in effect, and while a
-    /// new cluster waits for those of the others.
+    /// new or an outdated cluster waits for those of the others.
     /// </summary>
     public KvCommand? GetNextCommand(KvView view, PublishedSettings own, TimeSpan now)
     {
@@ -60,10 +68,9 @@ internal sealed class HousekeepingRules(MemberFacts member, MemberAttributes att
             return null;
         }
 
-        // This command follows every entry that a build of format 1 has chosen.
-        if (view.Cluster.IsFormat1)
+        if (MigrationTable.FindFirstCommand(view) is { } first)
         {
-            return new ForgetMemberCommand(ClusterMetadata.Format1MarkId);
+            return first;
         }
 
         if (view.Members.GetValueOrDefault(self) != attributes)
@@ -86,6 +93,13 @@ internal sealed class HousekeepingRules(MemberFacts member, MemberAttributes att
             _waitsSince ??= now;
             var required = now - _waitsSince < MaxWaitForVoters ? voters.Length : members.QuorumSize;
             return published.Length >= required ? new ConfigureCommand(published) : null;
+        }
+
+        if (view.Cluster.Settings.FeatureLevel < MinLevel)
+        {
+            // If one dead host could hold the level back, the cluster would never serve, and nobody could remove it.
+            var upgraded = voters.RemoveAll(id => view.Cluster.Published.GetValueOrDefault(id).StoredLevel < MinLevel);
+            return upgraded.Length >= members.QuorumSize ? new ConfigureCommand(upgraded) : null;
         }
 
         if (voters.Contains(self) && view.Cluster.Combine(voters) != view.Cluster.Settings)

@@ -48,7 +48,6 @@ internal static class ServerApp
         }
 
         builder.Services.AddHostedService<AccessReporter>();
-        builder.Services.AddHostedService<UnusedApiCloser>();
         AddAuditLog(builder.Services, options);
         AddApis(builder, options.Apis);
         builder.WebHost.ConfigureKestrel(kestrel => Listen(kestrel, options));

@@ -94,16 +94,6 @@ internal static partial class Log
     internal static partial void Access(this ILogger logger, string closed, string open, string consulRoot);
 
     [LoggerMessage(
-        9000,
-        LogLevel.Information,
-        "closed the unused API {Api}, because the store has users; 'paxosctl auth disable --api' opens it"
-    )]
-    internal static partial void UnusedApiClosed(this ILogger logger, string api);
-
-    [LoggerMessage(9001, LogLevel.Debug, "an unused API could not be closed ({Code}); the member retries it")]
-    internal static partial void UnusedApiNotClosed(this ILogger logger, Kv.Primitives.KvErrorCode code);
-
-    [LoggerMessage(
         EventId = 40,
         Level = LogLevel.Error,
         Message = "the audit log is losing lines ({Reason}); the member keeps serving. Check the disk of --audit-log"

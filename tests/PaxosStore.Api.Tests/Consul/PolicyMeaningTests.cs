@@ -1,7 +1,4 @@
 using System.Text.Json;
-using PaxosStore.Kv.Auth;
-using PaxosStore.Kv.Consul;
-using PaxosStore.Kv.Primitives;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 
@@ -104,39 +101,6 @@ public sealed class PolicyMeaningTests
         await using var host = await ConsulAclTests.StartAsync();
 
         await AsRoot(host.Address).FailsAsync(Put("p", rules), 500, reason);
-    }
-
-    [Fact]
-    public async Task A_stored_policy_loses_the_rights_that_its_text_does_not_grant_and_gains_none()
-    {
-        const string Text = """
-            acl = "write" acl = "read"
-            key_prefix "a/" { policy = "deny" policy = "read" }
-            service "web" { policy = "write" } service "web" { policy = "read" }
-            """;
-        var stored = new AclPolicy(
-            "id",
-            "old",
-            "",
-            Text,
-            [
-                new(AclResource.Acl, "", false, Access.ReadWrite),
-                new(AclResource.Acl, "", false, Access.Read),
-                new(AclResource.Key, "a/", true, Access.None),
-                new(AclResource.Key, "a/", true, Access.Read),
-                new(AclResource.Service, "web", false, Access.ReadWrite),
-                new(AclResource.Service, "web", false, Access.Read),
-            ]
-        );
-        await using var host = await ConsulAclTests.StartAsync(new AclPolicyCommand(stored, IsNew: true));
-
-        await Poll.UntilAsync("the policy is corrected", () =>
-            Task.FromResult(new CatalogView(host.Store.View).Policy("id")!.Record.Rules.Length < stored.Rules.Length)
-        );
-
-        Assert.Equal("acl-read service", await ProbeAsync(host.Address, "old"));
-        var late = new AclPolicyRulesCommand("id", "an earlier text", stored.Rules) { Caller = Caller.Member };
-        await Assert.ThrowsAsync<KvException>(async () => await host.Store.ExecuteAsync(late, default));
     }
 
     private static async Task AssertRightsAsync(Uri server)

@@ -1,5 +1,4 @@
 using PaxosStore.Kv;
-using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Space;
 using PaxosStore.Testing;
@@ -14,15 +13,14 @@ public sealed class RefusedWriteTests : ZooKeeperTest
     private static readonly string Large = new('x', 300_000);
 
     [Theory]
-    [InlineData("size", FeatureLevel.Latest, ConnectionLoss)]
-    [InlineData("quota", FeatureLevel.Initial, ConnectionLoss)]
-    [InlineData("quota", FeatureLevel.Latest, ConnectionLoss)]
-    [InlineData("enforced quota", FeatureLevel.Latest, QuotaExceeded)]
-    [InlineData("full store", FeatureLevel.Latest, ConnectionLoss)]
-    [InlineData("full disks", FeatureLevel.Latest, ConnectionLoss)]
-    public async Task The_writes_behind_a_refused_one_fail_and_pass_when_retried(string cause, int level, ZkError error)
+    [InlineData("size", ConnectionLoss)]
+    [InlineData("quota", ConnectionLoss)]
+    [InlineData("enforced quota", QuotaExceeded)]
+    [InlineData("full store", ConnectionLoss)]
+    [InlineData("full disks", ConnectionLoss)]
+    public async Task The_writes_behind_a_refused_one_fail_and_pass_when_retried(string cause, ZkError error)
     {
-        using var store = new InMemoryKvStore(level);
+        using var store = new InMemoryKvStore();
         await using var host = await ZooKeeperHost.StartAsync(store, options =>
             options.EnforceQuota = cause == "enforced quota"
         );

@@ -71,19 +71,16 @@ public class ApiSettingsTests
     }
 
     [Fact]
-    public void An_API_that_level_1_has_left_open_may_close_only_if_nobody_uses_it_or_has_named_it()
+    public void An_API_that_level_1_has_left_open_is_inherited_until_somebody_names_it()
     {
         ClientApi[] both = [ClientApi.Consul, ClientApi.ZooKeeper];
         _machine.Put("consul/key", "1");
         EnableAuth();
-        Assert.Empty(InheritedApis.Find(_machine.View));
-
         var settings = new PublishedSettings(FeatureLevel.Second, FeatureLevel.Second, 0, default);
         Run(new PublishSettingsCommand(1, settings), new ConfigureCommand([1]));
 
-        Assert.Equal([ClientApi.ZooKeeper], InheritedApis.FindUnused(_machine.View, served: both));
-        Assert.Equal([ClientApi.ZooKeeper], InheritedApis.FindUnused(_machine.View, served: null));
-        Assert.Equal(both, InheritedApis.FindUnused(_machine.View, served: [ClientApi.Etcd]));
+        Assert.Equal(both, InheritedApis.Find(_machine.View));
+        Assert.Equal([ClientApi.Consul], both.Where(api => InheritedApis.WasUsed(_machine.View, api)));
 
         Run(new ApiSwitchCommand(ClientApi.ZooKeeper, Close: false));
         KvView[] views =

@@ -52,7 +52,7 @@ public sealed partial class SqlStorageTests
 
     [SkippableFact]
     [Trait("Suite", "Long")]
-    public async Task Journals_move_when_the_last_member_is_upgraded_and_any_member_can_roll_back_until_then()
+    public async Task Journals_move_at_the_upgrade_and_the_first_version_refuses_the_directories()
     {
         await using var site = new Site(await DatabaseAsync(Postgres)) { Adjust = AsFirstVersion };
         var cluster = site.Cluster;
@@ -60,14 +60,10 @@ public sealed partial class SqlStorageTests
         await site.ExecuteAsync(AddEvents);
         var journals = Three.Select(site.JournalOf).ToArray();
 
-        await RestartAsync("a", settings => settings);
-        await cluster.FillAsync("a", "mixed/", 5);
-        Assert.Empty(await site.ReadRowsAsync());
-        await RestartAsync("a", AsFirstVersion);
-        foreach (var name in Three)
-        {
-            await RestartAsync(name, settings => settings);
-        }
+        await cluster.FillAsync("a", "early/", 5);
+
+        site.Adjust = settings => settings;
+        await site.RestartAsync(Three);
 
         await cluster.FillAsync("a", "moving/", 20);
         await Task.WhenAll(Three.Select(name => cluster.LogsAsync(name, Moved)));
@@ -76,19 +72,13 @@ public sealed partial class SqlStorageTests
         Assert.Equal(2L, await site.ExecuteAsync("SELECT count(*) FROM journal"));
         Assert.DoesNotContain(WentBack, cluster.CollectLogs(), StringComparison.Ordinal);
         await site.RestartAsync(Three);
-        await site.AssertFilledAsync("mixed/", 5);
+        await site.AssertFilledAsync("early/", 5);
         await site.AssertFilledAsync("moving/", 20);
 
-        var refusal = await Assert.ThrowsAsync<MemberStartupException>(() => RestartAsync("a", AsFirstVersion));
-        Assert.Contains("needs feature level 2", refusal.Message, StringComparison.Ordinal);
-
-        async Task RestartAsync(string name, Func<MemberSettings, MemberSettings> version)
-        {
-            await cluster.StopAsync(name);
-            site.Adjust = version;
-            site.Start(name, Three);
-            await cluster.ReadyAsync(name);
-        }
+        await cluster.StopAsync("a");
+        site.Adjust = AsFirstVersion;
+        var refusal = Assert.Throws<MemberStartupException>(() => site.Start("a", Three));
+        Assert.Contains("needs feature level", refusal.Message, StringComparison.Ordinal);
     }
 
     /// <summary>A trigger ends each page's transaction between its two statements, and the member crashes.</summary>

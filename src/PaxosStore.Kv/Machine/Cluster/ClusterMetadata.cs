@@ -75,10 +75,10 @@ public sealed record ClusterMetadata
     public const ulong ForeignIncarnation = 2;
 
     /// <summary>
-    /// The ID of no member, whose published settings stand for <see cref="IsFormat1"/>. So snapshots carry that mark to
-    /// other members, and a <see cref="ForgetMemberCommand"/> removes it from all at the same slot.
+    /// Stands for <see cref="DataVersion.Format1"/> in stored bytes. The formats of feature level 1 have no field for
+    /// that version, so they hold it as the published settings of this ID, which no member has.
     /// </summary>
-    public const ulong Format1MarkId = 0x666F_726D_6174_2D31;
+    internal const ulong Format1Id = 0x666F_726D_6174_2D31;
 
     private static readonly PublishedSettings Unpublished = new(FeatureLevel.Initial, FeatureLevel.Initial, 0, default);
 
@@ -139,11 +139,12 @@ public sealed record ClusterMetadata
     /// </summary>
     public bool IsConfigured => Settings != new ClusterSettings { FeatureLevel = Settings.FeatureLevel };
 
-    /// <summary>Whether commands still follow the rules of directory format 1; see <see cref="Format1"/>.</summary>
-    public bool IsFormat1 => Published.ContainsKey(Format1MarkId);
+    /// <summary>How far the data is migrated.</summary>
+    public DataVersion DataVersion { get; internal init; } = DataVersion.Format2;
 
     /// <summary>The rules that all commands follow now.</summary>
-    internal LevelRules Rules => IsFormat1 ? LevelRules.Format1 : LevelRules.Of(Settings.FeatureLevel);
+    internal LevelRules Rules =>
+        DataVersion == DataVersion.Format1 ? LevelRules.Format1 : LevelRules.Of(Settings.FeatureLevel);
 
     /// <summary>The published settings, by member ID.</summary>
     public ImmutableSortedDictionary<ulong, PublishedSettings> Published { get; internal init; } =
@@ -173,6 +174,7 @@ public sealed record ClusterMetadata
     internal bool IsInitial =>
         LastIncarnation == 0
         && Settings == Initial.Settings
+        && DataVersion == DataVersion.Format2
         && Published.IsEmpty
         && !IsFull
         && !AwaitsRevisionJump
@@ -209,6 +211,12 @@ public sealed record ClusterMetadata
     }
 
     /// <summary>
+    /// Returns whether this cluster may take the data of another. Its members may still run, or return to, a version of
+    /// its own level, which would misread the data of a higher one.
+    /// </summary>
+    internal bool CanTakeDataOf(ClusterMetadata source) => source.Settings.FeatureLevel <= Settings.FeatureLevel;
+
+    /// <summary>
     /// Returns the metadata for a restored cluster, which inherits the feature level and the clock lead.
     /// </summary>
     internal ClusterMetadata ForNewCluster() =>
@@ -226,12 +234,14 @@ public sealed record ClusterMetadata
         };
 
     /// <summary>Returns the metadata after a restore into the running store, with a new incarnation.</summary>
+    /// <remarks>The data may come from any release, so its migrations run again.</remarks>
     internal ClusterMetadata AfterRestore(RestoreOffer offer, ulong migratedFrom) =>
         this with
         {
             Incarnation = BitMixer.Mix(Incarnation ^ BitMixer.Mix(offer.Id)) | 1,
             MigratedFrom = offer.IsMigration ? migratedFrom : 0,
             RestoreId = offer.Id,
+            DataVersion = DataVersion > DataVersion.Format2 ? DataVersion.Format2 : DataVersion,
             Migration = (offer.IsMigration, IsSuspended) switch
             {
                 (true, _) => MigrationPhase.Copied,
@@ -264,17 +274,22 @@ public sealed record ClusterMetadata
             ErasedAtSlot = reader.Signed(),
             Timeline = reader.List(ClusterEvent.Read),
             FormerMembers = reader.List(FormerMember.Read),
+            DataVersion =
+                reader.Remaining > 0 ? reader.Enum<DataVersion>()
+                : published.ContainsKey(Format1Id) ? DataVersion.Format1
+                : DataVersion.Format2,
             Settings = settings,
             RequiredFree = requiredFree,
-            Published = published,
+            Published = published.Remove(Format1Id),
         };
     }
 
     internal void Write(ByteWriter writer)
     {
+        var published = DataVersion == DataVersion.Format1 ? Published.SetItem(Format1Id, default) : Published;
         Settings.Write(writer.Fixed64(Incarnation));
-        writer.Signed(RequiredFree.Bytes).Signed(RequiredFree.MemoryBytes).Unsigned((uint)Published.Count);
-        foreach (var (id, member) in Published)
+        writer.Signed(RequiredFree.Bytes).Signed(RequiredFree.MemoryBytes).Unsigned((uint)published.Count);
+        foreach (var (id, member) in published)
         {
             member.Write(writer.Fixed64(id));
         }
@@ -289,6 +304,12 @@ public sealed record ClusterMetadata
         writer.Signed(HistoryStart).Signed(ErasedAtSlot);
         writer.List(Timeline, static (writer, happened) => happened.Write(writer));
         writer.List(FormerMembers, FormerMember.Write);
+
+        // Only level 3 records a later version. Below it, older members must be able to read this record.
+        if (DataVersion > DataVersion.Format2)
+        {
+            writer.Byte((byte)DataVersion);
+        }
     }
 
     private int CommonLevel(IEnumerable<ulong> members, Func<PublishedSettings, int> level)

@@ -9,18 +9,21 @@ using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Space;
 using PaxosStore.Node.Disk.Storage;
 using PaxosStore.Node.Facade;
+using PaxosStore.Node.Lifecycle.Migrations;
 using PaxosStore.Node.Rules;
 using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Lifecycle.Maintenance;
 
 /// <summary>
-/// Proposes the commands of the <see cref="HousekeepingRules"/>, and logs changes of the cluster's settings and alarms.
+/// Proposes the commands of the <see cref="HousekeepingRules"/>, and the migrations of the data. Logs changes of the
+/// cluster's settings and alarms.
 /// </summary>
 internal sealed partial class Housekeeper(
     MemberContext context,
     PaxosKvStore store,
     DataDirectory directory,
+    Migrator migrator,
     ILogger log
 )
 {
@@ -30,7 +33,9 @@ internal sealed partial class Housekeeper(
     {
         // Shorter than the default request timeout, so that the first requests outlast it.
         MaxWaitForVoters = 5 * context.Settings.ElectionTimeout,
+        MinLevel = context.Settings.MinFeatureLevel,
     };
+    private readonly LogThrottle _logThrottle = new(TimeProvider.System);
     private long _quotaBytes = FitQuota(context.Settings, log);
     private long _memoryBytes = store.Memory.MaxStateBytes;
     private bool _hasSeenData;
@@ -67,12 +72,18 @@ internal sealed partial class Housekeeper(
             {
                 await store.ExecuteAsync(command with { Caller = Caller.Member }, cancellation);
             }
-            else if (view.Cluster.IsConfigured)
+            else if (store.CanServe(view))
             {
+                await MigrateAsync(cancellation);
                 return;
             }
             else
             {
+                if (view.Cluster.IsConfigured && _logThrottle.ShouldLog(nameof(LogOutdated)))
+                {
+                    LogOutdated(log, view.Cluster.Settings.FeatureLevel, _rules.MinLevel);
+                }
+
                 await context.Facts.Changes.WaitAsync(
                     () => context.View.AppliedSlot > view.AppliedSlot,
                     context.Settings.HeartbeatInterval,
@@ -111,6 +122,8 @@ internal sealed partial class Housekeeper(
                 {
                     await store.ExecuteAsync(new LeaseKeepAliveCommand([]) { Caller = Caller.Member }, stopping);
                 }
+
+                await MigrateAsync(stopping);
             }
             catch (KvException e)
             {
@@ -118,6 +131,9 @@ internal sealed partial class Housekeeper(
             }
         }
     }
+
+    private Task MigrateAsync(CancellationToken cancellation) =>
+        context.Facts.IsLeader ? migrator.RunAsync(cancellation) : Task.CompletedTask;
 
     private void CheckInitialMembers()
     {
@@ -256,6 +272,15 @@ internal sealed partial class Housekeeper(
 
         _loggedObstacle = obstacle;
     }
+
+    [LoggerMessage(
+        9072,
+        LogLevel.Information,
+        "the cluster is at feature level {Level}, and this version serves from level {MinLevel} on, so it waits until a "
+            + "majority runs it. If other members run an older version or with a lower --max-feature-level, stop "
+            + "them all, and start them with this version"
+    )]
+    private static partial void LogOutdated(ILogger log, int level, int minLevel);
 
     [LoggerMessage(119, LogLevel.Warning, "this member gets no vote, because {Advice}")]
     private static partial void LogNotPromoted(ILogger log, string advice);

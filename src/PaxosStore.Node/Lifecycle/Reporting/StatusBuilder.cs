@@ -87,6 +87,7 @@ internal sealed class StatusBuilder(
             Incarnation = _incarnation,
             Name = context.Settings.Name,
             Version = MemberStatus.ProgramVersion,
+            SupportedLevel = context.Settings.MaxFeatureLevel,
             WaitReason =
                 hasStarted ? null
                 : context.ClusterId != 0 ? "it reads its journal"

@@ -4,6 +4,7 @@ using Microsoft.Extensions.Logging;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
 using PaxosStore.Kv.History;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Snapshot;
 using PaxosStore.Node.Disk;
 using PaxosStore.Node.Disk.Journal;
@@ -93,7 +94,7 @@ internal sealed class CommittedStart(
         var start = plan.ToRolesStart(snapshots.LatestSnapshot?.Base) with
         {
             UsedRound = (long)(snapshots.State?.View.Term ?? 0),
-            TruncatesToSnapshot = snapshots.State is { View.Cluster.IsFormat1: true },
+            TruncatesToSnapshot = snapshots.State is { View.Cluster.DataVersion: DataVersion.Format1 },
             Run = MemberIdentity.CreateRandomId(),
             Seed = MemberIdentity.CreateRandomId(),
         };

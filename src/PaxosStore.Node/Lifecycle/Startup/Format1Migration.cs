@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Retired;
 using PaxosStore.Node.Disk.Snapshots;
 using PaxosStore.Node.Disk.Storage;
 using PaxosStore.Node.Disk.Values;
@@ -8,7 +9,7 @@ using PaxosStore.Node.Runtime;
 
 namespace PaxosStore.Node.Lifecycle.Startup;
 
-/// <summary>Migrates a data directory of format 1; see <see cref="Format1"/>.</summary>
+/// <summary>Migrates a data directory of format 1; see <see cref="Format1Replay"/>.</summary>
 /// <remarks>
 /// <list type="number">
 /// <item>A trial replay of the journal after the snapshot refuses a log that could lead to another state.</item>
@@ -46,7 +47,7 @@ internal sealed class Format1Migration(
         }
 
         var (state, covers) = latest is null ? ApplyFirstSlot(log, options) : (snapshots.State!, latest.Base);
-        Format1.Mark(state);
+        Format1Replay.Mark(state);
         var marked = files.Write(state.View, covers, directory.Space, cancellation, latest?.NextLocation ?? 0);
         return new SnapshotSurvey(state, [marked, .. snapshots.Usable.Skip(1)]);
     }
@@ -59,14 +60,14 @@ internal sealed class Format1Migration(
         return plan.Identity with { IsFormat1 = false, Extent = extent with { DeletedThrough = deleted } };
     }
 
-    /// <summary>Throws if the batch that a marked state has just applied may have had another effect.</summary>
+    /// <summary>Throws if the batch that a replay has just applied may have had another effect.</summary>
     /// <exception cref="MemberStartupException">It may.</exception>
-    public static void RequireSameEffect(KvStateMachine state, string directory)
+    public static void RequireSameEffect(Format1Replay replay, long slot, string directory)
     {
-        if (state.Format1Difference is { } difference)
+        if (replay.Difference is { } difference)
         {
             throw new MemberStartupException(
-                $"{directory} has format 1, and slot {state.View.AppliedSlot} of its journal holds {difference}, "
+                $"{directory} has format 1, and slot {slot} of its journal holds {difference}, "
                     + "which this version may replay differently. No file was changed. A snapshot makes that replay "
                     + "needless, and loses nothing: stop the clients, start the members with the build that wrote "
                     + "them, run 'etcdctl defrag --cluster', and stop the members. Then use this version again. If "
@@ -90,12 +91,12 @@ internal sealed class Format1Migration(
                 snapshot,
                 mayLackValues: true
             );
-        Format1.Mark(state);
+        var replay = Format1Replay.Begin(state);
         foreach (var batch in log.ReadBatches(log.End, source))
         {
             cancellation.ThrowIfCancellationRequested();
             ApplyFailedException.ApplyOrThrow(state, batch);
-            RequireSameEffect(state, directory.Path);
+            RequireSameEffect(replay, batch.Slot, directory.Path);
         }
     }
 

@@ -225,6 +225,10 @@ internal sealed class MemberStart
             plan = plan with { Identity = plan.Identity with { Generation = generation } };
         }
 
+        // A rollback spans one level, like an upgrade. An older version must refuse the directory from now on: it would
+        // not find a journal that this one has moved to another table, and would vote without its earlier votes.
+        var level = Math.Max(plan.Identity.FeatureLevel, Settings.MinFeatureLevel);
+        plan = plan with { Identity = plan.Identity with { FeatureLevel = level } };
         cancellation.ThrowIfCancellationRequested();
         _directory.IdentityStore.Write(plan.Identity);
         LogEntry(plan, snapshots, hasEntered: joined is JoinStep.Bootstrap or JoinStep.Enter);

@@ -8,6 +8,7 @@ using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Retired;
 using PaxosStore.Kv.Snapshot;
 using PaxosStore.Node.Disk.Journal;
 using PaxosStore.Node.Disk.Snapshots;
@@ -338,11 +339,7 @@ public sealed class OfflineLog : IDisposable
     /// <summary>Applies the entries and returns the state at <see cref="LastSlot"/>. Call it once.</summary>
     internal KvStateMachine Replay(CancellationToken cancellation)
     {
-        if (Format1Directory is not null)
-        {
-            Format1.Mark(_state);
-        }
-
+        var format1 = Format1Directory is null ? null : Format1Replay.Begin(_state);
         try
         {
             foreach (var batch in Entries)
@@ -350,9 +347,9 @@ public sealed class OfflineLog : IDisposable
                 cancellation.ThrowIfCancellationRequested();
                 _snapshots.Replay(_state, batch);
                 RequireLevel(_state.View.Cluster.Settings.FeatureLevel);
-                if (Format1Directory is not null)
+                if (format1 is not null)
                 {
-                    Format1Migration.RequireSameEffect(_state, Format1Directory);
+                    Format1Migration.RequireSameEffect(format1, batch.Slot, Format1Directory!);
                 }
             }
         }

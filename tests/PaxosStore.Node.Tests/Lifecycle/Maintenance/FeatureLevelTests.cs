@@ -13,6 +13,7 @@ public sealed class FeatureLevelTests
 {
     private const int Old = FeatureLevel.Latest;
     private const int New = Old + 1;
+    private const int TooOld = FeatureLevel.Oldest - 1;
 
     private static readonly string[] Names = ["a", "b", "c"];
 
@@ -23,9 +24,58 @@ public sealed class FeatureLevelTests
         Assert.Contains("max-feature-level", error.Message, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public void A_level_that_this_version_has_left_behind_is_refused_with_the_upgrade_step()
+    {
+        var error = Assert.Throws<MemberStartupException>(() => TestMember.Settings($"max-feature-level = {TooOld}"));
+        Assert.Contains("Remove the option from all members", error.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    [Trait("Suite", "Long")]
+    public async Task A_member_refuses_peers_that_are_two_levels_older_until_they_are_upgraded()
+    {
+        await using var cluster = await FormTooOldAsync();
+        await cluster.StopAsync("a");
+
+        var upgraded = cluster.Start("a", Names).Store;
+
+        await cluster.LogsAsync("a", "refusing member b");
+        await cluster.LogsAsync("a", "refusing member c");
+        await cluster.PutAsync("b", "key", "newer");
+        Assert.False(upgraded.HasState);
+        await cluster.EventuallyAsync("a has heard of b's progress without following it", () =>
+            cluster["a"].Status.Observe() is var seen
+            && seen.Peers.Any(peer => peer.Status.AppliedSlot >= cluster["b"].Store.View.AppliedSlot)
+            && seen.Own.AppliedSlot < cluster["b"].Store.View.AppliedSlot
+        );
+
+        await Task.WhenAll(Names[1..].Select(cluster.StopAsync));
+        Array.ForEach(Names[1..], name => cluster.Start(name, Names));
+        await Task.WhenAll(Names.Select(cluster.ReadyAsync));
+        await WaitForLevelAsync(cluster, FeatureLevel.Latest);
+        Assert.Equal("newer", await cluster.GetAsync("a", "key"));
+    }
+
+    [Fact]
+    [Trait("Suite", "Long")]
+    public async Task An_older_cluster_starts_without_a_dead_member_and_never_serves_at_its_old_level()
+    {
+        await using var cluster = await FormTooOldAsync();
+        await Task.WhenAll(Names.Select(cluster.StopAsync));
+
+        Array.ForEach(Names[..2], name => cluster.Start(name, Names));
+
+        Assert.Equal(FeatureLevel.Oldest, await ReadFirstLevelAsync(cluster, "a"));
+        Assert.Equal("value", await cluster.GetAsync("b", "key"));
+        cluster.Start("c", Names);
+        await cluster.ReadyAsync("c");
+        await WaitForLevelAsync(cluster, FeatureLevel.Latest);
+    }
+
     [Theory]
     [InlineData(Old, Old)]
-    [InlineData(FeatureLevel.Initial, FeatureLevel.Initial)]
+    [InlineData(FeatureLevel.Oldest, FeatureLevel.Oldest)]
     public async Task The_first_read_of_a_new_cluster_sees_the_level_of_its_oldest_member(int levelOfC, int expected)
     {
         await using var cluster = new InProcessCluster("request-timeout = 30s");
@@ -198,6 +248,15 @@ public sealed class FeatureLevelTests
         await cluster.EventuallyAsync("one member is left", () =>
             store.View.Members.Keys.SequenceEqual([store.Status.MemberId])
         );
+    }
+
+    private static async Task<InProcessCluster> FormTooOldAsync()
+    {
+        var cluster = new InProcessCluster();
+        Array.ForEach(Names, name => cluster.Start(name, Names, adjust: Version(TooOld)));
+        await Task.WhenAll(Names.Select(cluster.ReadyAsync));
+        await cluster.PutAsync("a", "key", "value");
+        return cluster;
     }
 
     /// <summary>Returns the level that a client meets if it calls as soon as the member runs.</summary>

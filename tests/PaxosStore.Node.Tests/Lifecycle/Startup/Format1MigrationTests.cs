@@ -1,4 +1,5 @@
 using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Space;
 using PaxosStore.Node.Lifecycle.Startup;
@@ -13,14 +14,13 @@ namespace PaxosStore.Node.Tests.Lifecycle.Startup;
 [Trait("Suite", "Long")]
 public sealed class Format1MigrationTests
 {
-    private const string Level1 = "max-feature-level = 1";
-
     private static readonly string[] Names = ["a", "b", "c"];
 
     [Fact]
     public async Task A_journal_that_could_replay_differently_is_refused_until_a_snapshot_covers_it()
     {
-        await using var cluster = await InProcessCluster.FormAsync(Level1, "a");
+        await using var cluster = new InProcessCluster();
+        await StartAtLevel1Async(cluster, "a");
         var directory = cluster.DirectoryOf("a");
         await cluster.PutAsync("a", "key", "value");
         await ExceedQuotaAsync(cluster);
@@ -40,7 +40,7 @@ public sealed class Format1MigrationTests
         Assert.Equal(files, DataFiles.HashFiles(directory));
 
         DiskDamage.SetIdentityField(directory, "format", 2);
-        await StartAsync(cluster, "a");
+        await StartAtLevel1Async(cluster, "a");
         await cluster["a"].Admin.DefragmentAsync(cluster.End);
         await StopAsFormat1Async(cluster, "a");
         await StartAsync(cluster, "a");
@@ -52,7 +52,8 @@ public sealed class Format1MigrationTests
     [InlineData(true)]
     public async Task A_migration_that_ends_before_its_commit_is_repeated(bool hasSnapshot)
     {
-        await using var cluster = await InProcessCluster.FormAsync(Level1, "a");
+        await using var cluster = new InProcessCluster();
+        await StartAtLevel1Async(cluster, "a");
         var (identity, large) = (Path.Combine(cluster.DirectoryOf("a"), "identity"), new string('v', 2_000));
         await cluster.PutAsync("a", "first", large);
         if (hasSnapshot)
@@ -75,7 +76,7 @@ public sealed class Format1MigrationTests
         {
             await StartAsync(cluster, "a");
             Assert.Equal((large, large), (cluster.Local("a", "first"), cluster.Local("a", "second")));
-            Assert.False(cluster["a"].Store.View.Cluster.IsFormat1);
+            Assert.NotEqual(DataVersion.Format1, cluster["a"].Store.View.Cluster.DataVersion);
             await cluster.StopAsync("a");
             Assert.Equal("format=2", File.ReadLines(identity).First());
         }
@@ -84,7 +85,8 @@ public sealed class Format1MigrationTests
     [Fact]
     public async Task A_member_that_lags_gets_a_snapshot_instead_of_entries_that_nobody_has_checked()
     {
-        await using var cluster = await InProcessCluster.FormAsync(Level1, Names);
+        await using var cluster = new InProcessCluster();
+        await StartAtLevel1Async(cluster, Names);
         await cluster.FillAsync("a", "early", 3);
         await StopAsFormat1Async(cluster, "c");
         await cluster.FillAsync("a", "late", 3);
@@ -110,8 +112,8 @@ public sealed class Format1MigrationTests
     [Fact]
     public async Task A_journal_in_a_database_opens_although_format_1_has_not_recorded_its_truncation()
     {
-        await using var cluster = new InProcessCluster($"{Level1}, snapshot-count = 20") { Journals = Journals.Sqlite };
-        await StartAsync(cluster, "a");
+        await using var cluster = new InProcessCluster("snapshot-count = 20") { Journals = Journals.Sqlite };
+        await StartAtLevel1Async(cluster, "a");
         var count = await cluster.FillUntilTruncatedAsync("a");
         await cluster.FillAsync("a", "later", 5);
         await StopAsFormat1Async(cluster, "a");
@@ -137,6 +139,16 @@ public sealed class Format1MigrationTests
     {
         await cluster.StopAsync(name);
         DiskDamage.SetIdentityField(cluster.DirectoryOf(name), "format", 1);
+    }
+
+    private static async Task StartAtLevel1Async(InProcessCluster cluster, params string[] names)
+    {
+        foreach (var name in names)
+        {
+            cluster.Start(name, names, adjust: settings => settings with { MaxFeatureLevel = FeatureLevel.Initial });
+        }
+
+        await Task.WhenAll(names.Select(cluster.ReadyAsync));
     }
 
     private static async Task StartAsync(InProcessCluster cluster, params string[] names)

@@ -64,7 +64,8 @@ public sealed class RecordedConnectionTests
 
         // A reply is addressed to the very instance of the actor that has asked, which does not exist here.
         await ExpectAsync<StatusReply>(DeadLetters, reply =>
-            MemberStatus.TryDecode(reply.Status.Span) is { Name: "leader", LeaderId: not 0 }
+            MemberStatus.TryDecode(reply.Status.Span) is { Name: "leader", LeaderId: not 0 } status
+            && status.SupportedLevel == level
         );
     }
 

@@ -5,7 +5,7 @@ using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Space;
 using PaxosStore.Kv.Znodes;
 
-namespace PaxosStore.Kv;
+namespace PaxosStore.Kv.Retired;
 
 /// <summary>
 /// Replays the log of a data directory of format 1, whose commands are older than feature level 1.
@@ -14,30 +14,53 @@ namespace PaxosStore.Kv;
 /// The members of such a cluster have snapshots at different slots, so each replays another part of the log. They reach
 /// the same state only if the replay is exact. Two kinds of rules differ:
 /// <list type="bullet">
-/// <item>The owners of leases, the keys of indexes, and the timers of znodes and of agents' checks. These follow format
-/// 1 while <see cref="ClusterMetadata.IsFormat1"/> is set.</item>
-/// <item>The limits of space and work. A replay is exact as long as none of them decides anything, and reports
-/// <see cref="KvStateMachine.Format1Difference"/> otherwise.</item>
+/// <item>The owners of leases, the keys of indexes, and the timers of znodes and of agents' checks. These follow
+/// <see cref="LevelRules.Format1"/> until an <see cref="EndFormat1Command"/>.</item>
+/// <item>The limits of space and work. A replay is exact as long as none of them decides anything, and reports a
+/// <see cref="Difference"/> otherwise.</item>
 /// </list>
 /// </remarks>
-public static class Format1
+public sealed class Format1Replay : IApplyObserver
 {
     private const string Limit = "a write near a limit of the store or of a quota";
+
+    private Before _before;
+
+    private Format1Replay() { }
+
+    /// <summary>The first thing that the replay has met whose effect may differ from that in format 1.</summary>
+    public string? Difference { get; private set; }
 
     /// <summary>Marks a state that has been loaded from format 1, and serves no client yet.</summary>
     public static void Mark(KvStateMachine machine)
     {
         ArgumentNullException.ThrowIfNull(machine);
-        machine.Rebuild(state =>
-            state.Cluster = state.Cluster with
-            {
-                Published = state.Cluster.Published.SetItem(ClusterMetadata.Format1MarkId, default),
-            }
-        );
+        machine.Rebuild(state => state.Cluster = state.Cluster with { DataVersion = DataVersion.Format1 });
     }
 
-    /// <summary>Records what <see cref="FindDifference(KvState, Before)"/> needs of the state before a step.</summary>
-    internal static Before Begin(KvState state) =>
+    /// <summary>Marks such a state, and looks for a <see cref="Difference"/> in all batches that it applies.</summary>
+    public static Format1Replay Begin(KvStateMachine machine)
+    {
+        Mark(machine);
+        var replay = new Format1Replay();
+        machine.Observer = replay;
+        return replay;
+    }
+
+    void IApplyObserver.OnExpiring(KvState state)
+    {
+        _before = Measure(state);
+        Difference ??= FindCompaction(state);
+    }
+
+    void IApplyObserver.OnExpired(KvState state) => Difference ??= FindDifference(state, _before);
+
+    void IApplyObserver.OnApplying(KvState state) => _before = Measure(state);
+
+    void IApplyObserver.OnApplied(KvState state, KvCommand command, AppliedCommand applied) =>
+        Difference ??= FindDifference(state, _before, command, applied);
+
+    private static Before Measure(KvState state) =>
         new(
             state.Store.Revision,
             state.Store.Leases.Table.Count,
@@ -47,7 +70,7 @@ public static class Format1
         );
 
     /// <summary>Describes why the expiry of leases may have had another effect in format 1, or returns null.</summary>
-    internal static string? FindDifference(KvState state, Before before)
+    private static string? FindDifference(KvState state, Before before)
     {
         var hasWritten =
             state.Store.Revision != before.Revision
@@ -57,7 +80,7 @@ public static class Format1
     }
 
     /// <summary>Describes why a command may have had another effect in format 1, or returns null.</summary>
-    internal static string? FindDifference(KvState state, Before before, KvCommand command, AppliedCommand applied) =>
+    private static string? FindDifference(KvState state, Before before, KvCommand command, AppliedCommand applied) =>
         command switch
         {
             _ when before.IsRestoring && state.Restore is null => "a restore or a migration",
@@ -70,7 +93,7 @@ public static class Format1
         };
 
     /// <summary>Describes a compaction for lack of space that format 1 has made here, or returns null.</summary>
-    internal static string? FindCompaction(KvState state)
+    private static string? FindCompaction(KvState state)
     {
         var (store, settings) = (state.Store, state.Cluster.Settings);
         var history = GetSuperseded(state) + Footprint.InMemory(store.LastTombstoneBytes);
@@ -139,7 +162,7 @@ public static class Format1
             .Where(key => key[0] == (byte)KeySpace.User)
             .Sum(key => key.Length + 1L + Costs.VersionBytes);
 
-    internal readonly record struct Before(
+    private readonly record struct Before(
         long Revision,
         int Leases,
         long AuthBytes,
