@@ -56,7 +56,8 @@ def is_denied(attempt):
 class Clients:
     """Enables users, closes one of Consul's and ZooKeeper's APIs, and leaves the other open."""
 
-    def __init__(self, cluster, release, closed):
+    def __init__(self, cluster, release, closed, closes_all):
+        """closes_all says whether the release's 'auth enable' closes all APIs, and not only etcd's."""
         self.members = cluster.members
         self.closed = closed
         self.written = {"etcd": [], "consul": [], "zookeeper": []}
@@ -65,7 +66,8 @@ class Clients:
         self._numbers = itertools.count()
         first = self.members[0]
         cluster.ctl(release, "user", "add", "root", as_root=False)
-        cluster.ctl(release, "auth", "enable", "--allow-lockout", as_root=False)
+        kept_open = ["--keep-open", "consul" if closed == "zookeeper" else "zookeeper"] if closes_all else []
+        cluster.ctl(release, "auth", "enable", "--allow-lockout", *kept_open, as_root=False)
         cluster.ctl(release, "auth", "enable", "--api", closed, "--allow-lockout")
         cluster.ctl(release, "app", "add", "shop", "shop/", "10MiB")
         cluster.ctl(release, "app", "add", "jobs", "/jobs", "10MiB", "--api", "zookeeper")
@@ -86,6 +88,8 @@ class Clients:
         bootstrapped = json.loads(request(port, "PUT", "/v1/acl/bootstrap", headers=basic("root")))
         admin = {"X-Consul-Token": bootstrapped["SecretID"]}
         rules = " ".join(f'{kind}_prefix "" {{ policy = "write" }}' for kind in ("key", "service", "session", "node"))
+        # Version 0.1 stores both levels, although only the last counts.
+        rules += ' acl = "write" acl = "read"'
         request(port, "PUT", "/v1/acl/policy", {"Name": "web", "Rules": rules}, admin)
         token = json.loads(request(port, "PUT", "/v1/acl/token", {"Policies": [{"Name": "web"}]}, admin))
         return {"X-Consul-Token": token["SecretID"]}
@@ -190,6 +194,13 @@ class Clients:
         finally:
             disconnect(stranger)
         assert (consul_is_closed, zookeeper_is_closed) == (self.closed == "consul", self.closed == "zookeeper")
+
+    def await_narrowed_policy(self):
+        def create_token():
+            self._consul(self.members[0], "PUT", "acl/token", {"Description": "a right that no text grants"})
+
+        if self.closed == "consul":
+            until("the policy has only the rights of its text", lambda: is_denied(create_token))
 
     def check(self):
         assert not self.faults, self.faults[:5]

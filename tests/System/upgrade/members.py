@@ -40,12 +40,12 @@ def run(*command, **options):
     return result.stdout
 
 
-def until(what, holds, seconds=120):
+def until(what, holds, seconds=120, pause=0.2):
     end = time.monotonic() + seconds
     while not holds():
         if time.monotonic() > end:
             raise AssertionError(f"timed out waiting until {what}")
-        time.sleep(0.2)
+        time.sleep(pause)
 
 
 def free_port():
@@ -111,9 +111,11 @@ class Member:
         }
         self.config.write_text("".join(f'paxosstore.{key} = "{value}"\n' for key, value in options.items()))
 
-    def start(self, release):
+    def start(self, release, *flags):
+        self.run(release.server, "--config-file", self.config, *flags)
+
+    def run(self, *command):
         with self.log.open("a") as log:
-            command = [release.server, "--config-file", self.config]
             self.process = subprocess.Popen(command, stdout=log, stderr=log, env=ENVIRONMENT)
 
     def stop(self, how=signal.SIGTERM):
@@ -121,13 +123,13 @@ class Member:
             self.process.send_signal(how)
             self.process.wait(60)
 
-    def await_ready(self):
-        def is_ready():
-            assert self.process.poll() is None, f"{self.name} has stopped: {self.log.read_text()[-2000:]}"
-            with contextlib.suppress(OSError, Refused):
-                return request(self.etcd, "GET", "/readyz")
+    def is_ready(self):
+        assert self.process.poll() is None, f"{self.name} has stopped: {self.log.read_text()[-2000:]}"
+        with contextlib.suppress(OSError, Refused):
+            return request(self.etcd, "GET", "/readyz")
 
-        until(f"{self.name} is ready", is_ready)
+    def await_ready(self):
+        until(f"{self.name} is ready", self.is_ready)
 
     def hash_files(self):
         files = (path for path in self.directory.rglob("*") if path.is_file())

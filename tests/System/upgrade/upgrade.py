@@ -4,13 +4,15 @@
     tests/System/upgrade/upgrade.py [PATTERN...]
 
 A pattern such as 'rolling-*' or '*-sqlite' selects cases; --list prints them. PAXOSTEST_SERVER and PAXOSTEST_CTL name
-the managed programs of this version, and PAXOSTEST_RELEASES a folder with COMMIT/server and COMMIT/ctl. The script
-builds what is missing, the releases from git's history. It needs python3-kazoo, etcdctl and PostgreSQL 15.
+the managed programs of this version, and PAXOSTEST_RELEASES a folder with COMMIT/server, COMMIT/ctl and
+COMMIT/embedded. The script builds what is missing, the releases from git's history. It needs python3-kazoo, etcdctl
+and PostgreSQL 15.
 """
 import collections
 import contextlib
 import fnmatch
 import functools
+import json
 import logging
 import os
 import pathlib
@@ -22,15 +24,22 @@ import tempfile
 import time
 import traceback
 
-from clients import Clients, basic
-from members import PASSWORD, Cluster, Refused, postgres, request, run, until
+from clients import LARGE, Clients, basic, encode
+from members import PASSWORD, Cluster, Member, Refused, postgres, request, run, until
 
 REPOSITORY = pathlib.Path(__file__).resolve().parents[3]
 RELEASES = pathlib.Path(os.environ.get("PAXOSTEST_RELEASES", REPOSITORY / "artifacts/releases"))
 
-# The members of directory format 1 can't be in one cluster with later ones.
+# A rolling upgrade starts from the previous release. A cluster of an older one stops and starts.
 FORMAT_1 = "e1073c81"
-ROLLING = ["b0c6a3b4"]
+LEVEL_1 = "b0c6a3b4"
+PREVIOUS = "8a2e4877"
+COMMITS = [FORMAT_1, LEVEL_1, PREVIOUS]
+
+EMBEDDED_PROJECT = """<Project Sdk="Microsoft.NET.Sdk">
+  <PropertyGroup><OutputType>Exe</OutputType><TargetFramework>net10.0</TargetFramework></PropertyGroup>
+  <ItemGroup><ProjectReference Include="{sources}/src/PaxosStore.Embedded/PaxosStore.Embedded.csproj" /></ItemGroup>
+</Project>"""
 
 JOURNALS = {
     "files": lambda: contextlib.nullcontext({}),
@@ -52,14 +61,42 @@ def programs_in(folder):
     return Release(folder / "server/PaxosStore.Server", folder / "ctl/paxosctl")
 
 
+@contextlib.contextmanager
+def sources_of(commit):
+    with tempfile.TemporaryDirectory() as sources:
+        run("git", "-C", REPOSITORY, "archive", "--output", f"{sources}/sources.tar", commit)
+        run("tar", "-xf", "sources.tar", cwd=sources)
+        yield pathlib.Path(sources)
+
+
 def release_of(commit):
     programs = programs_in(RELEASES / commit)
     if not programs.ctl.exists():
-        with tempfile.TemporaryDirectory() as sources:
-            run("git", "-C", REPOSITORY, "archive", "--output", f"{sources}/sources.tar", commit)
-            run("tar", "-xf", "sources.tar", cwd=sources)
-            build(pathlib.Path(sources), RELEASES / commit)
+        with sources_of(commit) as sources:
+            build(sources, RELEASES / commit)
     return programs
+
+
+def build_application(sources, target):
+    with tempfile.TemporaryDirectory() as project:
+        shutil.copy(pathlib.Path(__file__).with_name("embedded.cs"), project)
+        pathlib.Path(project, "embedded.csproj").write_text(EMBEDDED_PROJECT.format(sources=sources))
+        run("dotnet", "build", project, "--output", target)
+
+
+def application_of(commit):
+    program = RELEASES / commit / "embedded/embedded"
+    if not program.exists():
+        with sources_of(commit) as sources:
+            build_application(sources, program.parent)
+    return program
+
+
+@functools.cache
+def this_application():
+    program = REPOSITORY / "artifacts/upgrade/embedded/embedded"
+    build_application(REPOSITORY, program.parent)
+    return program
 
 
 @functools.cache
@@ -75,9 +112,21 @@ def latest_level():
     return int(re.search(r"int 1\.\.(\d+)\n.*\n *max-feature-level", help_text)[1])
 
 
-def level_of(member):
+def metric_of(member, name):
     metrics = request(member.etcd, "GET", "/metrics", headers=basic("root"))
-    return int(re.search(r"^paxosstore_feature_level\S* (\d+)", metrics, re.MULTILINE)[1])
+    return int(re.search(rf"^{name}\S* (\d+)", metrics, re.MULTILINE)[1])
+
+
+def level_of(member):
+    return metric_of(member, "paxosstore_feature_level")
+
+
+def stored_level_of(member):
+    return int(re.search(r"^feature-level=(\d+)", (member.directory / "identity").read_text(), re.MULTILINE)[1])
+
+
+def find_leader(members):
+    return next((member for member in members if metric_of(member, "etcd_server_is_leader")), None)
 
 
 def defragment(member, *options):
@@ -89,13 +138,16 @@ def check_upgraded(cluster, clients):
     until("the level rises", lambda: all(level_of(member) == latest_level() for member in cluster.members))
     clients.add_data()
     clients.check()
+    clients.await_narrowed_policy()
     for member in cluster.members:
         assert not re.search(r"differs|CORRUPT", member.log.read_text()), f"the state of {member.name} differs"
 
 
-def replace(member, release, clients):
+def replace(member, release, clients, *flags):
+    """The next program must also load a snapshot that the last one has written."""
+    defragment(member)
     member.stop()
-    member.start(release)
+    member.start(release, *flags)
     member.await_ready()
     clients.await_writes()
 
@@ -103,14 +155,62 @@ def replace(member, release, clients):
 def upgrade_rolling(folder, old, cluster, clients):
     first, second, third = cluster.members
     new, level = this_version(), level_of(first)
+    held = ["--max-feature-level", str(level)]
+    steps = [
+        # All members run this version at the old level, and one of them returns.
+        *[(member, new, held) for member in cluster.members],
+        (first, old, []),
+        # The last old voter alone holds the level.
+        (second, new, []),
+        (third, new, []),
+    ]
     with clients.load():
-        for member, release in [(first, new), (second, new), (first, old), (third, new)]:
-            replace(member, release, clients)
+        for member, release, flags in steps:
+            replace(member, release, clients, *flags)
             assert level_of(member) == level, "the level has risen beside an old voter"
         clients.add_data()
-        replace(first, new, clients)
+        remark = upgrade_last_and_kill_leader(first, cluster)
         until("the level rises", lambda: level_of(first) == latest_level())
         clients.await_writes()
+    check_upgraded(cluster, clients)
+    return remark
+
+
+def upgrade_last_and_kill_leader(last, cluster):
+    """The rise begins when a directory records the level, and ends when those of all voters have."""
+    others = [member for member in cluster.members if member is not last]
+    last.stop()
+    until("another member leads", lambda: find_leader(others))
+    leader = find_leader(others)
+    last.start(this_version())
+    until("the rise begins", lambda: latest_level() in map(stored_level_of, cluster.members), pause=0.002)
+    leader.stop(signal.SIGKILL)
+    recorded = [stored_level_of(member) for member in cluster.members].count(latest_level())
+    last.await_ready()
+    leader.start(this_version())
+    leader.await_ready()
+    return f"the leader was killed when {recorded} of 3 directories had the level"
+
+
+def upgrade_too_far(folder, old, cluster, clients):
+    """A rolling upgrade skips a release. Takes the step that the refusal names, while one host is dead."""
+    first, second, third = cluster.members
+    new = this_version()
+    first.stop()
+    first.start(new)
+    until("the old members are refused", lambda: first.log.read_text().count("refusing member") >= 2)
+    with clients.load():
+        clients.await_writes()
+    assert not first.is_ready(), "the member serves beside members that are two levels older"
+
+    second.stop()
+    third.stop()
+    second.start(new)
+    for member in (first, second):
+        member.await_ready()
+        clients.check_data(member)
+    third.start(new)
+    third.await_ready()
     check_upgraded(cluster, clients)
 
 
@@ -164,24 +264,62 @@ def upgrade_after_refusal(folder, old, cluster, clients):
     check_upgraded(cluster, clients)
 
 
-def run_case(folder, upgrade, commit, journal):
+def upgrade_embedded(folder, commit):
+    """Some keys are in a snapshot, and the others and a lease only in the journal."""
+    member = Member(folder, "embedded")
+    flags = [f"--DataDirectory={member.directory}", f"--ListenClientUrl=http://127.0.0.1:{member.etcd}"]
+    keys = {encode(f"key{number}"): encode(f"{number}{LARGE}") for number in range(20)}
+
+    def call(path, body):
+        return json.loads(request(member.etcd, "POST", f"/v3/{path}", body))
+
+    def start(program):
+        member.run(program, *flags, f"--ListenPeerUrl=http://127.0.0.1:{member.peer}")
+        member.await_ready()
+
+    try:
+        start(application_of(commit))
+        for number, (key, value) in enumerate(keys.items()):
+            call("kv/put", {"key": key, "value": value})
+            if number == len(keys) // 2:
+                call("maintenance/defragment", {})
+        lease = call("lease/grant", {"TTL": 3600})["ID"]
+        call("kv/put", {"key": encode("lock"), "value": encode("holder"), "lease": lease})
+        every_key = {"key": encode("\0"), "range_end": encode("\0")}
+        before = call("kv/range", every_key)["kvs"]
+        assert len(before) == len(keys) + 1
+        for _ in range(2):
+            member.stop(signal.SIGKILL)
+            start(this_application())
+            assert call("kv/range", every_key)["kvs"] == before, "the keys differ"
+            assert int(call("lease/timetolive", {"ID": lease})["TTL"]) > 0
+            until("the level rises", lambda: stored_level_of(member) == latest_level())
+        return f"{len(before)} keys"
+    finally:
+        member.stop(signal.SIGKILL)
+
+
+def upgrade_cluster(folder, upgrade, commit, journal):
     old = release_of(commit)
     closed = "zookeeper" if journal == "sqlite" else "consul"
     with JOURNALS[journal]() as storage, Cluster(folder / "cluster", 3, storage) as cluster:
         cluster.start(old)
-        with contextlib.closing(Clients(cluster, old, closed)) as clients:
+        with contextlib.closing(Clients(cluster, old, closed, closes_all=commit not in (FORMAT_1, LEVEL_1))) as clients:
             clients.add_data()
-            upgrade(folder, old, cluster, clients)
-            return sum(len(names) for names in clients.written.values())
+            remark = upgrade(folder, old, cluster, clients)
+            writes = sum(len(names) for names in clients.written.values())
+            return f"{writes} writes, {remark}" if remark else f"{writes} writes"
 
 
 def list_cases():
     for journal in JOURNALS:
-        for commit in ROLLING:
-            yield f"rolling-{commit}-{journal}", (upgrade_rolling, commit, journal)
-        for commit in [FORMAT_1, *ROLLING]:
-            yield f"cold-{commit}-{journal}", (upgrade_cold, commit, journal)
-    yield f"refused-{FORMAT_1}-files", (upgrade_after_refusal, FORMAT_1, "files")
+        yield f"rolling-{PREVIOUS}-{journal}", (upgrade_cluster, upgrade_rolling, PREVIOUS, journal)
+        for commit in COMMITS:
+            yield f"cold-{commit}-{journal}", (upgrade_cluster, upgrade_cold, commit, journal)
+    yield f"refused-{FORMAT_1}-files", (upgrade_cluster, upgrade_after_refusal, FORMAT_1, "files")
+    yield f"refused-{LEVEL_1}-files", (upgrade_cluster, upgrade_too_far, LEVEL_1, "files")
+    for commit in COMMITS:
+        yield f"embedded-{commit}", (upgrade_embedded, commit)
 
 
 def main(patterns):
@@ -194,11 +332,11 @@ def main(patterns):
     logging.getLogger("kazoo").setLevel(logging.CRITICAL)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(2))
     failures = 0
-    for name, case in cases.items():
+    for name, (upgrade, *arguments) in cases.items():
         folder, began = pathlib.Path(tempfile.mkdtemp(prefix="paxosstore-upgrade-")), time.monotonic()
         try:
-            writes = run_case(folder, *case)
-            print(f"ok      {name}: {writes} writes, {time.monotonic() - began:.0f} s", flush=True)
+            summary = upgrade(folder, *arguments)
+            print(f"ok      {name}: {summary}, {time.monotonic() - began:.0f} s", flush=True)
             shutil.rmtree(folder)
         except Exception:
             failures += 1
