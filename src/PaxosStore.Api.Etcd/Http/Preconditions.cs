@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Globalization;
+using System.Text.RegularExpressions;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Net.Http.Headers;
 using PaxosStore.Kv.Keys;
@@ -11,8 +12,11 @@ namespace PaxosStore.Api.Etcd.Http;
 /// The headers <c>If-Match</c> and <c>If-None-Match</c> of RFC 9110, section 13. The ETag of a key is the revision of
 /// its last change. A property is null if the request lacks that header.
 /// </summary>
-internal readonly record struct Preconditions(ETagSet? IfMatch, ETagSet? IfNoneMatch)
+internal readonly partial record struct Preconditions(ETagSet? IfMatch, ETagSet? IfNoneMatch)
 {
+    [GeneratedRegex("(?:--?(?:gzip|br|deflate|zstd))+$", RegexOptions.RightToLeft)]
+    private static partial Regex CodingSuffix { get; }
+
     /// <exception cref="HttpProblem">A header is invalid.</exception>
     internal static Preconditions Parse(IHeaderDictionary headers) =>
         new(ETagSet.Parse(headers, HeaderNames.IfMatch), ETagSet.Parse(headers, HeaderNames.IfNoneMatch));
@@ -22,13 +26,14 @@ internal readonly record struct Preconditions(ETagSet? IfMatch, ETagSet? IfNoneM
     /// <summary>Returns the revision that an ETag names, or null if the text is no ETag of this store.</summary>
     /// <remarks>
     /// A shell easily drops the quotes, so a bare number counts too. So does a weak tag, unlike in RFC 9110: a proxy
-    /// that compresses a value marks its ETag as weak, but the tag still names one exact version of the key.
+    /// that compresses a value marks its ETag as weak, but the tag still names one exact version of the key. For
+    /// the same reason a tag may end with a content coding, as in Apache's <c>"42-gzip"</c>.
     /// </remarks>
     internal static long? ParseETag(string tag)
     {
         var digits = HeaderUtilities.RemoveQuotes(tag.StartsWith("W/", StringComparison.Ordinal) ? tag[2..] : tag);
         var isNumber = long.TryParse(
-            digits.AsSpan(),
+            CodingSuffix.Replace(digits.ToString(), ""),
             NumberStyles.None,
             CultureInfo.InvariantCulture,
             out var revision
