@@ -3,29 +3,39 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using PaxosStore.Api.Common;
+using PaxosStore.Api.Etcd.Http.Mapping;
 
 namespace PaxosStore.Embedded;
 
 /// <summary>Serves the HTTP facade of an embedded member in the application's own web server.</summary>
 public static class FacadeEndpointExtensions
 {
-    /// <summary>
-    /// Maps <c>/kv</c>, <c>/watch</c>, <c>/renew</c>, <c>/txn</c> and <c>/openapi.json</c>. They serve other hosts only
-    /// if the application's authorization or the store's users protect them, or after <c>AllowAnonymous</c>.
-    /// </summary>
+    /// <summary>Maps <c>/kv</c>, <c>/watch</c>, <c>/renew</c>, <c>/txn</c> and <c>/openapi.json</c>.</summary>
+    /// <remarks>
+    /// To admit the application's own callers, name a <paramref name="keyPrefix"/> or a <paramref name="user"/>, and
+    /// add <c>RequireAuthorization</c> or <c>AllowAnonymous</c>. A fallback policy does not count. Otherwise each
+    /// caller must sign in as a user of the store, with its own <c>Authorization</c> header.
+    /// </remarks>
     /// <param name="endpoints">The application, or one of its groups.</param>
-    /// <param name="prefix">The path in front of these routes, such as <c>/store</c>.</param>
+    /// <param name="path">The path in front of these routes, such as <c>/store</c>.</param>
     /// <param name="user">
-    /// The user of the store whose permissions all callers get. By default each caller signs in to the store with its
-    /// own <c>Authorization</c> header, and never gets the permissions of <see cref="EmbeddedOptions.User"/>.
+    /// The user of the store whose permissions the callers get. The routes refuse everybody while the store's
+    /// authentication is disabled.
     /// </param>
-    /// <returns>The routes, for conventions such as <c>RequireAuthorization</c>.</returns>
+    /// <param name="keyPrefix">
+    /// The routes serve only the keys that begin with this text, such as <c>shop/</c>. URLs name the whole key. An
+    /// empty text means all keys. Without <paramref name="user"/>, the application's callers get these keys as far as
+    /// <see cref="EmbeddedOptions.User"/> may use them.
+    /// </param>
+    /// <param name="readOnly">Whether the routes refuse all writes and renewals.</param>
+    /// <returns>The routes, for conventions such as <c>RequireAuthorization</c> and <c>RequireCors</c>.</returns>
     /// <exception cref="InvalidOperationException">The host embeds no member.</exception>
     public static IEndpointConventionBuilder MapPaxosStore(
         this IEndpointRouteBuilder endpoints,
-        [StringSyntax("Route")] string prefix = "",
-        string? user = null
+        [StringSyntax("Route")] string path = "",
+        string? user = null,
+        string? keyPrefix = null,
+        bool readOnly = false
     )
     {
         ArgumentNullException.ThrowIfNull(endpoints);
@@ -39,24 +49,15 @@ public static class FacadeEndpointExtensions
             ?? throw new InvalidOperationException(
                 "MapPaxosStore serves an embedded member, but the host has none. Call services.AddPaxosStore()."
             );
-        var stopping = services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping;
-        var facade = new MappedFacade(member, user, stopping);
-        var group = endpoints.MapGroup(prefix);
-        foreach (var route in (string[])["/kv", "/watch", "/renew", "/txn"])
+        var mapping = new FacadeMapping(path, user, keyPrefix, readOnly)
         {
-            Map(route, "/{**key}");
-        }
-
-        // The application may have a document of its own at this path.
-        Map("/openapi.json", "").WithOrder(1).WithMetadata(new HttpMethodMetadata(["GET"]));
-        return group;
-
-        IEndpointConventionBuilder Map(string route, string rest)
-        {
-            var pipeline = endpoints.CreateApplicationBuilder();
-            pipeline.UseBrowserPolicy(hosts: []);
-            pipeline.Run(http => facade.ServeAsync(http, route));
-            return group.Map(route + rest, pipeline.Build());
-        }
+            ApplicationUser = string.IsNullOrEmpty(member.User) ? null : member.User,
+        };
+        var facade = new MappedFacade(
+            mapping,
+            async cancellation => (await member.GetApiAsync(cancellation)).Facade,
+            services.GetRequiredService<IHostApplicationLifetime>()
+        );
+        return facade.Map(endpoints);
     }
 }

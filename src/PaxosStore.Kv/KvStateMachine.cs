@@ -266,11 +266,7 @@ public sealed class KvStateMachine
     private static Author? AuthorOf(KvCommand command) =>
         command switch
         {
-            { Origin: { } origin, Caller: { IsMember: false, GuestOf: null, User: var user } } => new Author(
-                origin.Source,
-                user,
-                origin.Address
-            ),
+            { Origin: { } origin, Caller: { IsMember: false, GuestOf: null, User: var user } } => origin.As(user),
             { Origin: { } origin } => origin,
             { Caller.IsMember: true } => Member,
             _ => null,

@@ -13,13 +13,17 @@ using static System.StringComparison;
 
 namespace PaxosStore.Client.Tests;
 
-/// <summary>Tests <c>MapPaxosStore</c> in an application with TLS and a sign-in of its own.</summary>
+/// <summary>
+/// Tests <c>MapPaxosStore</c> with a real member, in an application with TLS and a sign-in of its own. The tables of
+/// mappings and of middleware are in <c>Api.Tests</c>.
+/// </summary>
 public sealed class MappedFacadeTests : IAsyncLifetime, IDisposable
 {
     private const string Ticket = "Bearer ticket-of-the-application";
 
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("mapped-");
     private readonly X509Certificate2 _certificate = CreateCertificate();
+    private readonly string _clientUrl = FreeUrl();
     private WebApplication _app = null!;
     private HttpClient _http = null!;
 
@@ -35,7 +39,8 @@ public sealed class MappedFacadeTests : IAsyncLifetime, IDisposable
         builder.Services.AddRouting().AddAuthorization().AddAuthentication().AddBearerToken();
         builder.Services.AddPaxosStore(member =>
         {
-            member.DataDirectory = _directory.FullName;
+            member.DataDirectory = Path.Combine(_directory.FullName, "member");
+            member.ListenClientUrl = _clientUrl;
             member.Members[member.Name] = $"http://127.0.0.1:{FreePorts.One()}";
             member.User = "root";
         });
@@ -46,7 +51,7 @@ public sealed class MappedFacadeTests : IAsyncLifetime, IDisposable
             {
                 if (http.Request.Headers.Authorization == Ticket)
                 {
-                    http.User = new ClaimsPrincipal(new ClaimsIdentity("ticket"));
+                    http.User = new ClaimsPrincipal(new ClaimsIdentity([new Claim("sub", "customer-7")], "ticket"));
                 }
 
                 if (http.Request.Headers.ContainsKey("Remote"))
@@ -58,10 +63,11 @@ public sealed class MappedFacadeTests : IAsyncLifetime, IDisposable
             }
         );
         _app.UseAuthorization();
-        _app.MapPaxosStore();
-        _app.MapGroup("/api/{version}").MapPaxosStore("/store", user: "web").RequireAuthorization();
-        _app.MapPaxosStore("/public").AllowAnonymous();
-        _app.MapPaxosStore("/unguarded", user: "web");
+        _app.MapPaxosStore(keyPrefix: "").AllowAnonymous();
+        _app.MapGroup("/api/{version}").MapPaxosStore("/store", keyPrefix: "a/").RequireAuthorization();
+        _app.MapPaxosStore("/reading", keyPrefix: "s", readOnly: true).AllowAnonymous();
+        _app.MapPaxosStore("/as-web", user: "web").RequireAuthorization();
+        _app.MapPaxosStore("/users");
         await _app.StartAsync();
         await Store.PutAsync("secret", "s");
         var handler = new SocketsHttpHandler { UseProxy = false };
@@ -98,7 +104,7 @@ public sealed class MappedFacadeTests : IAsyncLifetime, IDisposable
         Assert.Equal(PreconditionFailed, await StatusAsync("PUT", "/kv/secret", ("If-None-Match", "*")));
         Assert.Equal(OK, await StatusAsync("HEAD", "/kv/secret"));
         Assert.Equal(NotFound, await StatusAsync("GET", "/v3/kv/range"));
-        Assert.Equal(BadRequest, await StatusAsync("GET", "/public/x/../kv/secret"));
+        Assert.Equal(BadRequest, await StatusAsync("GET", "/reading/x/../kv/secret"));
 
         using var watch = await SendAsync("GET", "/watch?key=job", null);
         using var events = new StreamReader(await watch.Content.ReadAsStreamAsync());
@@ -110,31 +116,92 @@ public sealed class MappedFacadeTests : IAsyncLifetime, IDisposable
         await _app.StopAsync().WaitAsync(TimeSpan.FromSeconds(20));
     }
 
-    [Fact]
-    public async Task Other_hosts_need_the_authorization_of_the_application_or_a_user_of_the_store()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task The_history_names_the_caller_of_the_application_and_its_address(bool hasUsers)
     {
-        var remote = ("Remote", "1");
-        Assert.Equal(Forbidden, await StatusAsync("GET", "/kv/secret", remote));
-        Assert.Equal(Forbidden, await StatusAsync("GET", "/kv/secret", ("X-Forwarded-For", "192.0.2.1")));
-        Assert.Equal(Forbidden, await StatusAsync("PUT", "/public/kv/secret", ("Origin", "https://other.example")));
-        Assert.Equal(OK, await StatusAsync("GET", "/public/kv/secret", remote));
-        Assert.Equal(Unauthorized, await StatusAsync("GET", "/api/v1/store/kv/secret", remote));
-        Assert.Equal(OK, await StatusAsync("GET", "/api/v1/store/kv/secret", remote, ("Authorization", Ticket)));
+        if (hasUsers)
+        {
+            await EnableUsersAsync();
+        }
 
+        using var put = await SendAsync("PUT", "/api/v1/store/kv/a/b", "v", ("Authorization", Ticket), ("Remote", "1"));
+
+        Assert.Equal(NoContent, put.StatusCode);
+        using var member = new EtcdClient(_clientUrl);
+        Grpc.Core.Metadata root = hasUsers
+            ? [new("token", (await member.Auth.AuthenticateAsync(new() { Name = "root", Password = "pw" })).Token)]
+            : [];
+        var history = await member.History.VersionsAsync(
+            new()
+            {
+                Selection = new() { Name = Google.Protobuf.ByteString.CopyFromUtf8("a/b") },
+                Limit = 1,
+            },
+            root
+        );
+        var author = Assert.Single(history.Versions).Stamp.Author;
+        Assert.Equal(("customer-7", "192.0.2.1"), (author.User, author.Address));
+    }
+
+    [Fact]
+    public async Task The_routes_serve_only_what_they_name()
+    {
+        var ticket = ("Authorization", Ticket);
+        var root = ("Authorization", $"Basic {Convert.ToBase64String("root:pw"u8)}");
+        Assert.Equal(Forbidden, await StatusAsync("GET", "/users/kv/secret"));
+        Assert.Equal(Forbidden, await StatusAsync("GET", "/as-web/kv/secret", ticket));
+        Assert.Equal(Unauthorized, await StatusAsync("GET", "/api/v1/store/kv/a/b"));
+        Assert.Equal(Forbidden, await StatusAsync("GET", "/api/v1/store/kv/secret", ticket));
+        Assert.Equal(OK, await StatusAsync("GET", "/reading/kv/secret"));
+        Assert.Equal(Forbidden, await StatusAsync("DELETE", "/reading/kv/secret"));
+
+        await EnableUsersAsync();
+
+        Assert.Equal(Unauthorized, await StatusAsync("GET", "/users/kv/secret"));
+        Assert.Equal(OK, await StatusAsync("GET", "/users/kv/secret", root));
+        Assert.Equal(Forbidden, await StatusAsync("GET", "/api/v1/store/kv/secret", ticket));
+        Assert.Equal(OK, await StatusAsync("GET", "/reading/kv/secret"));
+        Assert.Equal(Forbidden, await StatusAsync("GET", "/as-web/kv/secret", ticket));
+        await Store.Auth.GrantRoleAsync("web", "root");
+        Assert.Equal(OK, await StatusAsync("GET", "/as-web/kv/secret", ticket));
+    }
+
+    [Fact]
+    [Trait("Suite", "Long")]
+    public async Task A_member_that_waits_for_its_majority_is_unavailable()
+    {
+        var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
+        builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => kestrel.Listen(IPAddress.Loopback, 0));
+        builder
+            .Services.AddRouting()
+            .AddPaxosStore(member =>
+            {
+                member.DataDirectory = Path.Combine(_directory.FullName, "waiting");
+                member.Members[member.Name] = FreeUrl();
+                member.Members["absent"] = FreeUrl();
+            });
+        await using var app = builder.Build();
+        app.MapPaxosStore("/users");
+        app.MapPaxosStore("/open", keyPrefix: "").AllowAnonymous();
+        await app.StartAsync();
+
+        var replies = await Task.WhenAll(
+            _http.GetAsync(new Uri($"{app.Urls.Single()}/users/kv/a")),
+            _http.DeleteAsync(new Uri($"{app.Urls.Single()}/open/kv/a"))
+        );
+
+        Assert.All(replies, reply => Assert.Equal(ServiceUnavailable, reply.StatusCode));
+        await app.StopAsync();
+    }
+
+    private async Task EnableUsersAsync()
+    {
         await Store.Auth.AddUserAsync("root", "pw");
         await Store.Auth.GrantRoleAsync("root", "root");
         await Store.Auth.AddUserAsync("web", "pw");
         await Store.Auth.EnableAsync();
-
-        // Nobody gets the rights of the application's own user, which is root.
-        var root = ("Authorization", $"Basic {Convert.ToBase64String("root:pw"u8)}");
-        Assert.Equal(Unauthorized, await StatusAsync("GET", "/kv/secret"));
-        Assert.Equal(Unauthorized, await StatusAsync("GET", "/public/kv/secret", remote));
-        Assert.Equal(OK, await StatusAsync("GET", "/kv/secret", remote, root));
-        Assert.Equal(Forbidden, await StatusAsync("GET", "/api/v1/store/kv/secret", ("Authorization", Ticket)));
-        await Store.Auth.GrantRoleAsync("web", "root");
-        Assert.Equal(OK, await StatusAsync("GET", "/api/v1/store/kv/secret", remote, ("Authorization", Ticket)));
-        Assert.Equal(Forbidden, await StatusAsync("GET", "/unguarded/kv/secret", remote));
     }
 
     private static X509Certificate2 CreateCertificate()

@@ -42,6 +42,48 @@ public partial class SampleTests
     }
 
     [SkippableFact]
+    [Trait("Suite", "Long")]
+    public async Task The_commands_of_the_storefront_print_what_they_say()
+    {
+        Programs.Require("curl");
+        var directory = Directory.CreateTempSubdirectory("storefront-test-");
+        var program = InRepository($"samples/Storefront/bin/{Repository.Configuration}/net10.0/Storefront.dll");
+        using (
+            var shop = new BackgroundProcess(
+                Path.Combine(directory.FullName, "log"),
+                ["dotnet", program, "--urls", "http://127.0.0.1:0"],
+                directory.FullName
+            )
+        )
+        {
+            await Poll.UntilAsync(
+                "the shop prints its commands",
+                () => shop.Log.Contains("401 Unauthorized", StringComparison.Ordinal),
+                Limit
+            );
+            var commands = shop
+                .Log.Split('\n')
+                .Where(line => line.StartsWith("curl ", StringComparison.Ordinal))
+                .ToList();
+            Assert.Equal(8, commands.Count);
+            foreach (var command in commands)
+            {
+                var run = await Programs.RunAsync("sh", ["-c", $"cd \"$0\" && {command}", directory.FullName]);
+                Assert.True(run.ExitCode == 0, $"{command}: {run}");
+                Assert.Contains(
+                    command.Split("# prints: ").ElementAtOrDefault(1) ?? "",
+                    run.Output,
+                    StringComparison.Ordinal
+                );
+            }
+
+            await shop.StopAsync();
+        }
+
+        directory.Delete(recursive: true);
+    }
+
+    [SkippableFact]
     [Trait("Shard", "Nightly")]
     [Trait("Suite", "Long")]
     public async Task A_natively_compiled_program_uses_the_client_of_a_host()

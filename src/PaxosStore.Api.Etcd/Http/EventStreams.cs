@@ -26,7 +26,7 @@ internal sealed class EventStreams(StreamCancellation streams, TimeProvider time
     {
         // A member that has lost its leader learns of no more changes. The end of the stream sends its client
         // elsewhere.
-        using var end = streams.Begin(StreamNeed.Leader, call.Aborted);
+        using var end = streams.Begin(StreamNeed.Leader, call.Aborted, call.Mapped?.Stopping);
         try
         {
             var after = await FindStartAsync(call, end.Token);
@@ -60,10 +60,9 @@ internal sealed class EventStreams(StreamCancellation streams, TimeProvider time
     /// reconnects after the end of a stream, but closes for good after any status but 200. That is right only for a
     /// problem that would come again.
     /// </summary>
-    internal static bool NeedsEvent(HttpCall call, HttpProblem problem) =>
-        call.Operation == HttpOperation.Watch
-        && problem.Status >= StatusCodes.Status500InternalServerError
-        && call.Headers.Accept.ToString().Contains(ContentType, StringComparison.OrdinalIgnoreCase);
+    internal static bool NeedsEvent(HttpRequest request, HttpProblem problem) =>
+        problem.Status >= StatusCodes.Status500InternalServerError
+        && request.Headers.Accept.ToString().Contains(ContentType, StringComparison.OrdinalIgnoreCase);
 
     /// <summary>Ends a stream with the reason.</summary>
     internal static async Task EndAsync(HttpContext http, HttpProblem problem)
@@ -207,9 +206,19 @@ internal sealed class EventStreams(StreamCancellation streams, TimeProvider time
 
             // Without this header, nginx holds back the events.
             response.Headers["X-Accel-Buffering"] = "no";
+            await response.StartAsync(cancellation);
+            if (!response.HasStarted)
+            {
+                events.Discard();
+                throw new HttpProblem(
+                    StatusCodes.Status500InternalServerError,
+                    "A middleware of the application holds back each reply until it is complete, so no event of a "
+                        + "watch would ever arrive. Exclude this route from that middleware, with UseWhen."
+                );
+            }
+
             call.IsStreaming = true;
             call.Record(RequestCounts.Of(bytes: 0, time: null, watches: 1));
-            await response.StartAsync(cancellation);
         }
 
         // Only the client may cancel the write. If a shutdown cut an event short, the empty line that ends the final

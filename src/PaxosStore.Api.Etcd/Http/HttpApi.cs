@@ -19,21 +19,33 @@ internal static class HttpApi
             .AddSingleton<EventStreams>()
             .AddSingleton<HttpRouter>();
 
-    /// <summary>Maps <see cref="HttpCall.Routes"/> and <c>/openapi.json</c>.</summary>
+    /// <summary>Maps the facade on the member's port.</summary>
     public static void MapHttpApi(this IEndpointRouteBuilder endpoints)
     {
         var router = endpoints.ServiceProvider.GetRequiredService<HttpRouter>();
         var refusals = new RefusalFormat((http, status, detail) => new HttpProblem(status, detail).WriteAsync(http));
-        foreach (var route in HttpCall.Routes)
-        {
-            endpoints.Map(route + "/{**key}", router.ServeAsync).WithMetadata(refusals);
-        }
-
-        endpoints.MapGet("/openapi.json", SendDocumentAsync);
+        endpoints.MapFacade(prefix: "", _ => router.ServeAsync).WithMetadata(refusals);
     }
 
-    /// <summary>Answers with <c>openapi.json</c>.</summary>
-    public static async Task SendDocumentAsync(HttpContext http)
+    /// <summary>Maps <c>/openapi.json</c>, and each of <see cref="HttpCall.Routes"/> to its handler.</summary>
+    public static RouteGroupBuilder MapFacade(
+        this IEndpointRouteBuilder endpoints,
+        string prefix,
+        Func<string, RequestDelegate> getHandler
+    )
+    {
+        var group = endpoints.MapGroup(prefix);
+        foreach (var route in HttpCall.Routes)
+        {
+            group.Map(route + "/{**key}", getHandler(route));
+        }
+
+        // An application may have a document of its own at this path.
+        group.MapGet("/openapi.json", SendDocumentAsync).WithOrder(1);
+        return group;
+    }
+
+    private static async Task SendDocumentAsync(HttpContext http)
     {
         await using var document = typeof(HttpApi).Assembly.GetManifestResourceStream("openapi.json")!;
         http.Response.ContentType = "application/json";

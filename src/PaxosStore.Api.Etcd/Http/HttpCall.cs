@@ -4,6 +4,7 @@ using System.Net;
 using System.Text;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
+using PaxosStore.Api.Etcd.Http.Mapping;
 using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
@@ -26,8 +27,9 @@ internal enum HttpOperation
 /// <summary>One request to the HTTP facade: its operation, its keys, its caller and its reply.</summary>
 internal sealed class HttpCall
 {
+    internal const string WatchPath = "/watch";
+
     private const string KeysPath = "/kv";
-    private const string WatchPath = "/watch";
     private const string RenewPath = "/renew";
     private const string TxnPath = "/txn";
 
@@ -70,6 +72,11 @@ internal sealed class HttpCall
             Account,
             Aborted
         );
+        Mapped = http.Features.Get<MappedRequest>();
+        if (Mapped is not null)
+        {
+            Store.Confine(Mapped.Caller);
+        }
 
         // Any writer could store a script. If a browser ran it as a page of this port, the script could use the
         // dashboard and all keys with the rights of whoever opened it.
@@ -89,6 +96,9 @@ internal sealed class HttpCall
 
     /// <summary>Gets the store, which checks the caller's credentials and permissions at each use.</summary>
     internal CallerStore Store { get; }
+
+    /// <summary>Gets what an application's routes add to the request, or null on the member's own port.</summary>
+    internal MappedRequest? Mapped { get; }
 
     /// <summary>Gets or sets the key or the prefix of the request, by which logs and counters name it.</summary>
     internal KeyRange Keys { get; set; }
@@ -178,7 +188,13 @@ internal sealed class HttpCall
                 {
                     // The web server holds the body once, and the command will hold it again.
                     Account.Memory.ChargeInput(MemoryFactors.PerCopiedByte * buffer.Length);
-                    return buffer.Length <= maxBytes ? buffer.ToArray() : null;
+                    if (buffer.Length > maxBytes)
+                    {
+                        return null;
+                    }
+
+                    Mapped?.Body.DemandWhole(buffer.Length);
+                    return buffer.ToArray();
                 }
                 finally
                 {
@@ -189,6 +205,11 @@ internal sealed class HttpCall
         catch (BadHttpRequestException e)
         {
             throw new HttpProblem(e.StatusCode, e.Message);
+        }
+        catch (Exception e) when (Mapped is not null && e is InvalidDataException or InvalidOperationException)
+        {
+            // The decoders of gzip and of Brotli report damaged input with these two types.
+            throw HttpProblem.BadRequest($"A middleware of the application has failed to read the body: {e.Message}");
         }
     }
 

@@ -51,11 +51,11 @@ internal sealed class HttpProblem(int status, string detail) : Exception(detail)
             Code = KvErrorCode.RequestTooLarge,
         };
 
-    internal static HttpProblem Denied(string denial) =>
+    internal static HttpProblem Denied(string denial, string? limits) =>
         new(
             Status403Forbidden,
-            $"Permission denied: {denial}. Ask for a role with that permission. A condition or a renewal also needs "
-                + "the permission to read."
+            $"Permission denied: {denial}. {limits ?? "Ask for a role with that permission."} A condition or a renewal "
+                + "also needs the permission to read."
         )
         {
             Code = KvErrorCode.PermissionDenied,
@@ -70,13 +70,16 @@ internal sealed class HttpProblem(int status, string detail) : Exception(detail)
     /// <summary>
     /// Converts an error of the store. Only an unknown outcome gets 504, so an attempt that gets 503 had no effect.
     /// </summary>
-    internal static HttpProblem From(KvException error)
+    /// <param name="error">The error.</param>
+    /// <param name="cause">Replaces the error's own text.</param>
+    internal static HttpProblem From(KvException error, string? cause = null)
     {
+        cause ??= error.Message;
         var (status, detail) = error switch
         {
             { Outcome: KvOutcome.Unknown } => (
                 Status504GatewayTimeout,
-                $"{error.Message} Get the key to find out, or repeat the request with a condition."
+                $"{cause} Get the key to find out, or repeat the request with a condition."
             ),
             { Code: KvErrorCode.UserEmpty } => (
                 Status401Unauthorized,
@@ -86,16 +89,16 @@ internal sealed class HttpProblem(int status, string detail) : Exception(detail)
                 Status401Unauthorized,
                 "The user or the password is wrong, or the token is no longer valid. Sign in again."
             ),
-            { Code: KvErrorCode.Compacted } => (Status410Gone, $"{error.Message} {ListAgain}"),
-            { Code: KvErrorCode.FutureRevision } => (Status400BadRequest, $"{error.Message} {ListAgain}"),
-            { Code: KvErrorCode.RequestTooLarge or KvErrorCode.TooCostly } => (Status413PayloadTooLarge, error.Message),
+            { Code: KvErrorCode.Compacted } => (Status410Gone, $"{cause} {ListAgain}"),
+            { Code: KvErrorCode.FutureRevision } => (Status400BadRequest, $"{cause} {ListAgain}"),
+            { Code: KvErrorCode.RequestTooLarge or KvErrorCode.TooCostly } => (Status413PayloadTooLarge, cause),
             {
                 Code: KvErrorCode.NoSpace
                     or KvErrorCode.NoMemory
                     or KvErrorCode.QuotaExceeded
                     or KvErrorCode.ShareExceeded
-            } => (Status507InsufficientStorage, error.Message),
-            _ => (Status503ServiceUnavailable, $"{error.Message} Try again, at another member if there is one."),
+            } => (Status507InsufficientStorage, cause),
+            _ => (Status503ServiceUnavailable, $"{cause} Try again, at another member if there is one."),
         };
         return new HttpProblem(status, detail)
         {

@@ -11,6 +11,7 @@ namespace PaxosStore.Api.Etcd.Http;
 /// </summary>
 internal sealed class HttpRouter(
     Authenticator authenticator,
+    StartupGate gate,
     OutageMonitor outages,
     KeyOperations keys,
     Transactions transactions,
@@ -19,6 +20,9 @@ internal sealed class HttpRouter(
     ILogger<HttpRouter> logger
 )
 {
+    // An application serves its other routes at once, and its callers don't expect to wait for a minute.
+    private static readonly TimeSpan MappedStartupHold = TimeSpan.FromSeconds(3);
+
     private readonly Counter<long> _requests = meters
         .CreateApiMeter()
         .CreateCounter<long>(
@@ -35,6 +39,11 @@ internal sealed class HttpRouter(
         try
         {
             call.Validate();
+            if (call.Mapped is not null)
+            {
+                await gate.PassAsync(MappedStartupHold, call.Aborted);
+            }
+
             await outages.AdmitAsync(http, acceptsStale: false);
             call.Account.Clock.Operation = call.OperationName;
             if (call.Operation != HttpOperation.Watch)
@@ -70,8 +79,7 @@ internal sealed class HttpRouter(
         var status = problem is null || http.Response.HasStarted ? http.Response.StatusCode : problem.Status;
         if (problem is not null)
         {
-            var isEvent = http.Response.HasStarted || EventStreams.NeedsEvent(call, problem);
-            await (isEvent ? EventStreams.EndAsync(http, problem) : problem.WriteAsync(http));
+            await AnswerAsync(http, problem, isWatch: call.Operation == HttpOperation.Watch);
         }
 
         _requests.Add(1, new("operation", call.OperationName), new("code", status));
@@ -79,6 +87,12 @@ internal sealed class HttpRouter(
         activity?.SetStatus(status >= 500 ? ActivityStatusCode.Error : ActivityStatusCode.Unset);
         Record(call, problem, Stopwatch.GetElapsedTime(start));
     }
+
+    /// <summary>Sends a problem as the reply, or as the last event of a watch.</summary>
+    internal static Task AnswerAsync(HttpContext http, HttpProblem problem, bool isWatch) =>
+        http.Response.HasStarted || (isWatch && EventStreams.NeedsEvent(http.Request, problem))
+            ? EventStreams.EndAsync(http, problem)
+            : problem.WriteAsync(http);
 
     private Task RunAsync(HttpCall call) =>
         call.Operation switch
@@ -101,7 +115,16 @@ internal sealed class HttpRouter(
         if (error.Code == KvErrorCode.PermissionDenied)
         {
             store.Monitor.RecordDenial(store.Client, call.OperationName, key);
-            return HttpProblem.Denied(RequestMonitor.DescribeDenial(store.Client, call.OperationName, key));
+            var denial = RequestMonitor.DescribeDenial(store.Client, call.OperationName, key);
+            return HttpProblem.Denied(denial, call.Mapped?.Access.DescribeLimits(store.LastCaller?.User));
+        }
+
+        if (
+            error.Code is KvErrorCode.AuthNotEnabled or KvErrorCode.UserEmpty
+            && call.Mapped?.Access.FindObstacle(hasUsers: error.Code == KvErrorCode.UserEmpty) is { } obstacle
+        )
+        {
+            return new HttpProblem(StatusCodes.Status403Forbidden, obstacle) { Code = error.Code };
         }
 
         var problem = HttpProblem.From(error);

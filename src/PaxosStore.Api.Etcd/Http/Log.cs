@@ -11,4 +11,7 @@ internal static partial class Log
         Message = "unexpected failure of an HTTP {Operation}; please report it with the lines below"
     )]
     internal static partial void HttpRequestFailed(this ILogger logger, Exception exception, string operation);
+
+    [LoggerMessage(EventId = 2061, Level = LogLevel.Warning, Message = "{Obstacle}")]
+    internal static partial void MappingServesNobody(this ILogger logger, string obstacle);
 }

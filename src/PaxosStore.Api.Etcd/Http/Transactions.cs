@@ -57,10 +57,7 @@ internal sealed class Transactions(IOptions<EtcdApiOptions> options)
         catch (KvException e) when (e.Code == KvErrorCode.PermissionDenied)
         {
             // The problem and the audit log must name the key that was denied, which need not be the first.
-            var view = store.View;
-            var denied = checks
-                .Concat(changes)
-                .FirstOrDefault(op => view.Check(store.LastCaller, new WriteCommand(op)) != KvErrorCode.None);
+            var denied = checks.Concat(changes).FirstOrDefault(op => !store.Allows(op));
             call.Keys = KeyOf(denied ?? changes[0]);
             throw;
         }

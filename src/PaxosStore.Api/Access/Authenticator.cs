@@ -166,9 +166,10 @@ internal sealed class Authenticator(
                 return new CallerView(view, await IdentifyByPasswordAsync(view, login, account, cancellation));
             }
 
+            var kind = credentials.IsDefault ? CallerKind.DefaultToken : CallerKind.User;
             return new CallerView(
                 view,
-                credentials.CertifiedUser is { } name ? new Caller(name, view.Auth.Revision) : null
+                credentials.CertifiedUser is { } name ? new Caller(name, view.Auth.Revision) { Kind = kind } : null
             );
         }
 

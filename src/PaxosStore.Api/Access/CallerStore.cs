@@ -65,6 +65,9 @@ internal sealed class CallerStore(
     // authentication is enabled, so that the client does not lose its locks. New calls must authenticate.
     private bool _renewsWithoutAuth;
 
+    // Set if the call has come through the routes of a web application.
+    private WebCaller? _web;
+
     /// <summary>Gets or sets the client's API and address, and a name that it has outside the store's users.</summary>
     internal required Author Origin { get; set; }
 
@@ -113,6 +116,21 @@ internal sealed class CallerStore(
 
         IsAdmitted = true;
     }
+
+    /// <summary>Names the caller, and applies a web application's limits to all commands and reads of keys.</summary>
+    internal void Confine(WebCaller web)
+    {
+        _web = web;
+        if (web.Name is { } name)
+        {
+            Origin = Author.OfWebCaller(name, Origin.Address);
+            account.Clock.User = Origin.Sender;
+        }
+    }
+
+    /// <summary>Returns whether the caller of the last operation has the permissions for another one.</summary>
+    internal bool Allows(KvOp op) =>
+        store.View.Check(LastCaller, op) == KvErrorCode.None && _web?.Keys?.Allows(store.View, op) != false;
 
     /// <summary>Returns whether the caller must obey the ACLs of znodes, although the store has no users.</summary>
     internal bool IsBoundByAcls(KvView view) => ZnodeGuard.Applies(view, getCredentials());
@@ -165,6 +183,11 @@ internal sealed class CallerStore(
         for (var attempt = 1; ; attempt++)
         {
             var caller = renews && _renewsWithoutAuth ? Caller.Member : await AuthorizeAsync(command, cancellation);
+            if (_web?.Keys?.Allows(store.View, command) == false)
+            {
+                throw new KvException(KvErrorCode.PermissionDenied);
+            }
+
             await account.Clock.TakeTurnAsync(cancellation);
             var logged = ComparisonPlan.MayBeNeeded(store.View, command)
                 ? await account.CompareAheadAsync(store, command, cancellation)
@@ -248,7 +271,7 @@ internal sealed class CallerStore(
     internal async ValueTask<KvView> ReadAsync(KvOp op, CancellationToken cancellation)
     {
         var callerView = await ReadAsync(ReadConsistency.Linearizable, cancellation);
-        callerView.Demand(op);
+        Demand(callerView, op);
         return callerView.View;
     }
 
@@ -305,7 +328,7 @@ internal sealed class CallerStore(
     {
         if (!auth.Enabled)
         {
-            return KvErrorCode.None;
+            return _web is { NeedsUsers: true } ? KvErrorCode.AuthNotEnabled : KvErrorCode.None;
         }
 
         // The call began while authentication was disabled, but it may carry valid credentials.
@@ -327,9 +350,18 @@ internal sealed class CallerStore(
     private static ReadConsistency GetConsistency(bool serializable) =>
         serializable ? ReadConsistency.Serializable : ReadConsistency.Linearizable;
 
-    private static void DemandKeys(CallerView seen, KvOp op, bool serializable)
+    private void Demand(CallerView seen, KvOp op)
     {
         seen.Demand(op);
+        if (_web?.Keys?.Allows(seen.View, op) == false)
+        {
+            throw new KvException(KvErrorCode.PermissionDenied);
+        }
+    }
+
+    private void DemandKeys(CallerView seen, KvOp op, bool serializable)
+    {
+        Demand(seen, op);
         if (seen.View.Cluster.IsSuspended && !serializable)
         {
             throw new KvException(KvErrorCode.Suspended);
@@ -435,9 +467,20 @@ internal sealed class CallerStore(
             return AuthenticateAsync(view, isFresh, cancellation);
         }
 
+        if (_web is { NeedsUsers: true })
+        {
+            return DemandUsersAsync(isFresh, cancellation);
+        }
+
         NameUnauthenticated(view);
         return new(new CallerView(view, null));
     }
+
+    /// <summary>Refuses the caller, unless this member has only missed that authentication was enabled.</summary>
+    private async ValueTask<CallerView> DemandUsersAsync(bool isFresh, CancellationToken cancellation) =>
+        !isFresh && await store.ReadAsync(ReadConsistency.Linearizable, cancellation) is { Auth.Enabled: true } latest
+            ? await AuthenticateAsync(latest, isFresh: true, cancellation)
+            : throw new KvException(KvErrorCode.AuthNotEnabled);
 
     private async ValueTask<CallerView> AuthenticateAsync(KvView view, bool isFresh, CancellationToken cancellation)
     {
@@ -515,7 +558,7 @@ internal sealed class CallerStore(
             Origin = Origin.As(name);
         }
 
-        var claimed = _sent.Login?.User ?? Origin.User;
+        var claimed = _sent.Login?.User ?? (_web is null ? Origin.User : _sent.CertifiedUser ?? "");
         RecordSuccess(view.Auth.Users.TryGetValue(claimed, out var user) ? user.Name : "");
     }
 

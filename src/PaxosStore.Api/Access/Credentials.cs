@@ -35,7 +35,10 @@ internal sealed record Credentials(string? Token = null, Login? Login = null, st
     /// </summary>
     internal string? Secret { get; init; }
 
-    /// <summary>Gets whether <see cref="Secret"/> is a default token, which the client has not sent.</summary>
+    /// <summary>
+    /// Gets whether <see cref="Secret"/> or <see cref="CertifiedUser"/> is a default for many clients, which this
+    /// client has not sent.
+    /// </summary>
     internal bool IsDefault { get; init; }
 
     /// <summary>Gets whether <see cref="CertifiedUser"/> counts if <see cref="Token"/> is invalid.</summary>
@@ -77,7 +80,8 @@ internal sealed record Credentials(string? Token = null, Login? Login = null, st
         var header = http.Request.Headers.Authorization.ToString();
         var login = Login.FromBasicHeader(header);
         var token = header.Length > 0 && login is null ? RemoveBearer(header) : null;
-        return new Credentials(token, login, GetCertifiedUser(http) ?? http.Features.Get<ConnectionUser>()?.Name);
+        var lent = http.Features.Get<ConnectionUser>()?.Name;
+        return new Credentials(token, login, lent ?? GetCertifiedUser(http)) { IsDefault = lent is not null };
     }
 
     /// <summary>Returns the token of an <c>Authorization</c> header. As in etcd, its scheme is optional.</summary>

@@ -1,3 +1,4 @@
+using System.Net;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Hosting;
 
@@ -22,10 +23,11 @@ internal sealed class LocalConnections : IHostedService
 
     /// <summary>Opens a connection, and begins its first call.</summary>
     /// <param name="user">The user whose permissions the calls get; null or empty for none.</param>
+    /// <param name="remote">The address of the web caller whom the connection serves, or null.</param>
     /// <exception cref="IOException">The member stops, or has no memory for the connection.</exception>
-    public LocalConnection BeginCall(string? user)
+    public LocalConnection BeginCall(string? user, EndPoint? remote = null)
     {
-        var connection = new LocalConnection(user);
+        var connection = new LocalConnection(user) { RemoteEndPoint = remote };
         connection.TryBeginCall();
         lock (_gate)
         {

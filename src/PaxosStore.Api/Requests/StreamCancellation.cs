@@ -12,10 +12,11 @@ internal sealed class StreamCancellation(OutageMonitor outages, IHostApplication
     /// <summary>Creates the cancellation scope for a new stream.</summary>
     /// <param name="need">What the stream needs.</param>
     /// <param name="disconnected">Cancelled when the client disconnects.</param>
-    internal StreamEnd Begin(StreamNeed need, CancellationToken disconnected) =>
+    /// <param name="stopping">Replaces the signal that the server stops.</param>
+    internal StreamEnd Begin(StreamNeed need, CancellationToken disconnected, CancellationToken? stopping = null) =>
         new(
             disconnected,
-            lifetime?.ApplicationStopping ?? CancellationToken.None,
+            stopping ?? lifetime?.ApplicationStopping ?? CancellationToken.None,
             need >= StreamNeed.Service ? outages.OutOfService : CancellationToken.None,
             need >= StreamNeed.Leader ? outages.LeaderLost : CancellationToken.None
         );

@@ -179,6 +179,15 @@ public sealed partial record AuthState
         return HasRole(caller!.Value, role) ? KvErrorCode.None : CheckAdmin(caller);
     }
 
+    /// <summary>Returns a state with authentication, whose only user has only one permission.</summary>
+    internal static AuthState Granting(string user, Permission permission) =>
+        Initial with
+        {
+            Enabled = true,
+            Users = Initial.Users.Add(user, new AuthUser(user, PasswordHash: null, [user])),
+            Roles = Initial.Roles.Add(user, new AuthRole(user, [permission])),
+        };
+
     /// <summary>Returns whether the caller has unrestricted access. Call <see cref="CheckUser"/> first.</summary>
     internal bool IsRoot(Caller? caller) =>
         !Enabled || caller is { IsMember: true } || (caller!.Value.Ceiling is null && HasRole(caller.Value, Root));

@@ -17,7 +17,10 @@ public enum CallerKind : byte
     /// </summary>
     Login = 1,
 
-    /// <summary>Without credentials, through the default token of a member or an agent.</summary>
+    /// <summary>
+    /// Without credentials, through the default token of a member or an agent, or as the user that a web application
+    /// lends to its callers.
+    /// </summary>
     DefaultToken = 2,
 }
 

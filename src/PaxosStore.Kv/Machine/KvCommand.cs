@@ -53,7 +53,7 @@ public abstract record KvCommand
     /// </summary>
     public string GetCallerName() =>
         !IsAnonymous() ? Caller!.Value.GetNameAt(Origin?.Address ?? "")
-        : Origin is { Address.Length: > 0 } origin ? origin.Address
+        : Origin is { Sender.Length: > 0 } origin ? origin.Sender
         : "unknown";
 
     /// <summary>Gets how the quota treats the bytes that the command writes. The default is always safe.</summary>

@@ -43,24 +43,32 @@ public sealed record Author
 
     private const int MaxAddressLength = 64;
 
+    private readonly string _user;
+
     /// <summary>Creates an author. Clients choose their names, so a long one is shortened.</summary>
     public Author(ChangeSource source, string user = "", string address = "")
     {
         ArgumentNullException.ThrowIfNull(user);
         ArgumentNullException.ThrowIfNull(address);
         Source = source;
-        User = Clip(user, MaxUserLength);
-        Address = Clip(address, MaxAddressLength);
+        _user = Clip(user, MaxUserLength);
+        Sender = Clip(address, MaxAddressLength);
     }
 
     /// <summary>Gets the API or the cause.</summary>
     public ChangeSource Source { get; }
 
     /// <summary>Gets the user, or an empty string if the client had no name.</summary>
-    public string User { get; }
+    public string User => EndOfAddress < 0 ? _user : Sender[(EndOfAddress + 1)..];
 
     /// <summary>Gets the client's IP address, or an empty string.</summary>
-    public string Address { get; }
+    public string Address => EndOfAddress < 0 ? Sender : Sender[..EndOfAddress];
+
+    /// <summary>
+    /// Gets the name by which fair queues and tables count a client that is no user of the store: its address, and
+    /// after a space the name of <see cref="OfWebCaller"/>.
+    /// </summary>
+    public string Sender { get; }
 
     /// <summary>Gets the API or the cause in words.</summary>
     public string SourceName =>
@@ -78,10 +86,20 @@ public sealed record Author
         };
 
     /// <summary>Gets the memory of this author. Those without a name or an address are too few to count.</summary>
-    internal long Bytes => User.Length + Address.Length is > 0 and var length ? Costs.AuthorBytes + (2L * length) : 0;
+    internal long Bytes => _user.Length + Sender.Length is > 0 and var length ? Costs.AuthorBytes + (2L * length) : 0;
+
+    private int EndOfAddress => Source == ChangeSource.Http ? Sender.IndexOf(' ', StringComparison.Ordinal) : -1;
+
+    /// <summary>Returns a caller whom a web application has signed in, and whose name <see cref="As"/> keeps.</summary>
+    /// <remarks>
+    /// All such callers borrow one user of the store, and behind a proxy they have one address too. The name is stored
+    /// with the address, where every feature level keeps it in the history and gives it a share of its own.
+    /// </remarks>
+    public static Author OfWebCaller(string name, string address) =>
+        new(ChangeSource.Http, address: $"{address} {string.Concat(name.Select(c => char.IsControl(c) ? '?' : c))}");
 
     /// <summary>Returns the same client under another name.</summary>
-    public Author As(string user) => user == User ? this : new Author(Source, user, Address);
+    public Author As(string user) => user == _user ? this : new Author(Source, user, Sender);
 
     internal static Author Read(ref ByteReader reader)
     {
@@ -92,7 +110,7 @@ public sealed record Author
             : throw ByteReader.Malformed("author is too long");
     }
 
-    internal void Write(ByteWriter writer) => writer.Byte((byte)Source).Text(User).Text(Address);
+    internal void Write(ByteWriter writer) => writer.Byte((byte)Source).Text(_user).Text(Sender);
 
     private static string Clip(string text, int maxLength)
     {

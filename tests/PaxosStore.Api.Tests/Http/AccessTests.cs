@@ -5,7 +5,7 @@ using PaxosStore.Testing.Users;
 namespace PaxosStore.Api.Tests.Http;
 
 /// <summary>Who may use the HTTP facade. <c>CertificateTests</c> covers client certificates.</summary>
-public sealed class AccessTests : FacadeTest
+public class AccessTests : FacadeTest
 {
     private static readonly (string Method, string Target, string[] Allowed)[] Requests =
     [

@@ -5,7 +5,7 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Api.Tests.Http;
 
 /// <summary>The keys of the HTTP facade that expire.</summary>
-public sealed class ExpiryTests : FacadeTest
+public class ExpiryTests : FacadeTest
 {
     private static readonly (string, string) IfMissing = ("If-None-Match", "*");
 

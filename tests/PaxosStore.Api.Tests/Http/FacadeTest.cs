@@ -1,5 +1,7 @@
 using System.Text;
 using System.Text.Json;
+using Microsoft.AspNetCore.Builder;
+using PaxosStore.Api.Tests.Http.Mapping;
 using PaxosStore.Testing;
 
 namespace PaxosStore.Api.Tests.Http;
@@ -12,19 +14,40 @@ public abstract class FacadeTest : IAsyncLifetime, IDisposable
     private readonly FacadeClient _facade = new();
     private readonly CancellationTokenSource _limit = new(TimeSpan.FromMinutes(2));
     private JsonElement _paths;
+    private WebHost? _application;
 
     private protected ApiHost Api { get; private set; } = null!;
 
     private protected CancellationToken Limit => _limit.Token;
 
+    /// <summary>Gets whether the requests go through an application's routes instead of the member's port.</summary>
+    private protected virtual bool IsMapped => false;
+
+    private protected int Port => _application?.Port ?? Api.Port;
+
+    /// <summary>Gets the path of the routes, which like the port want a password once there are users.</summary>
+    private protected string Root =>
+        !IsMapped ? ""
+        : Api.Store.View.Auth.Enabled ? "/users"
+        : "/open";
+
     public async Task InitializeAsync()
     {
-        Api = await ApiHost.StartAsync();
+        Api = await (IsMapped ? WebHost.StartMemberAsync() : ApiHost.StartAsync());
+        if (IsMapped)
+        {
+            _application = new WebHost(Api);
+            _application.Map("/users");
+            _application.Map("/open", keyPrefix: "").AllowAnonymous();
+            await _application.StartAsync();
+        }
+
         _paths = (await GetAsync("/openapi.json")).Json.GetProperty("paths");
     }
 
     public async Task DisposeAsync()
     {
+        await (_application?.DisposeAsync() ?? default);
         await Api.DisposeAsync();
         Assert.DoesNotContain(Api.Log.Lines(), line => line.StartsWith("Error", StringComparison.Ordinal));
     }
@@ -59,7 +82,7 @@ public abstract class FacadeTest : IAsyncLifetime, IDisposable
         params (string, string)[] headers
     )
     {
-        var reply = await _facade.SendAsync(method, Api.Endpoint + target, body, headers, Limit);
+        var reply = await _facade.SendAsync(method, $"http://127.0.0.1:{Port}{Root}{target}", body, headers, Limit);
         if (reply.Status >= 400 && method != "HEAD")
         {
             Assert.Equal("application/problem+json", reply.Header("Content-Type"));

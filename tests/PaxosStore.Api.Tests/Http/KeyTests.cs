@@ -11,7 +11,7 @@ using PaxosStore.Testing;
 namespace PaxosStore.Api.Tests.Http;
 
 /// <summary>Get, put and delete of the HTTP facade.</summary>
-public sealed class KeyTests : FacadeTest
+public class KeyTests : FacadeTest
 {
     private const int MaxWriteBytes = 1_572_864;
 
@@ -41,6 +41,7 @@ public sealed class KeyTests : FacadeTest
     [InlineData("/kv/a//b/", "a//b/")]
     [InlineData("/kv//", "/")]
     [InlineData("/kv/a/../b", "a/../b")]
+    [InlineData("/kv/kv/./%2E%2E/kv/.", "kv/./../kv/.")]
     [InlineData("/kv/a+b%20c%3F%23%252F", "a+b c?#%2F")]
     [InlineData("/kv/%FF%C3%A4", "\u00FF\u00C3\u00A4")]
     [InlineData("/kv/?key=..", "..")]
@@ -88,16 +89,18 @@ public sealed class KeyTests : FacadeTest
     [Fact]
     public async Task A_body_that_ends_early_or_is_malformed_writes_nothing()
     {
-        using (var cut = new RawHttp(Api.Port))
+        using (var cut = new RawHttp(Port))
         {
-            await cut.SendAsync("PUT /kv/k HTTP/1.1\r\nHost: x\r\nContent-Length: 10\r\nExpect: 100-continue\r\n\r\n");
+            await cut.SendAsync(
+                $"PUT {Root}/kv/k HTTP/1.1\r\nHost: x\r\nContent-Length: 10\r\nExpect: 100-continue\r\n\r\n"
+            );
             Assert.Equal("100", (await cut.ReadHeadAsync()).Status);
             await cut.SendAsync("half");
         }
 
-        using var malformed = new RawHttp(Api.Port);
+        using var malformed = new RawHttp(Port);
         await malformed.SendAsync(
-            "PUT /kv/k HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n1\r\na\r\nzz\r\n"
+            $"PUT {Root}/kv/k HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n1\r\na\r\nzz\r\n"
         );
         Assert.Equal("400", (await malformed.ReadHeadAsync()).Status);
 
@@ -138,6 +141,7 @@ public sealed class KeyTests : FacadeTest
     [InlineData(400, "PUT", "/kv/k", "Content-Encoding", "gzip")]
     [InlineData(400, "PUT", "/kv/k", "If-Match", "")]
     [InlineData(400, "PUT", "/kv/k", "If-Match", "\"-2\"")]
+    [InlineData(400, "PUT", "/kv/k", "If-Match", "\"2-3\"")]
     [InlineData(400, "PUT", "/kv/k", "If-Match", "*, \"2\"")]
     [InlineData(400, "PUT", "/kv/k", "If-None-Match", "\"abc\"")]
     [InlineData(400, "DELETE", "/kv/k", "If-Match", "\"99999999999999999999\"")]
@@ -168,6 +172,10 @@ public sealed class KeyTests : FacadeTest
     [InlineData("k", "\"2\"", null, false)]
     [InlineData("k", "W/\"3\"", null, true)]
     [InlineData("k", "W/\"2\"", null, false)]
+    [InlineData("k", "\"3-gzip\"", null, true)]
+    [InlineData("k", "W/\"3--br-zstd\"", null, true)]
+    [InlineData("k", "\"2-gzip\"", null, false)]
+    [InlineData("k", null, "\"3-deflate\"", false)]
     [InlineData("k", null, "\"2\"", true)]
     [InlineData("k", null, "\"2\", W/\"3\"", false)]
     [InlineData("k", null, "*", false)]

@@ -5,7 +5,7 @@ using PaxosStore.Testing;
 namespace PaxosStore.Api.Tests.Http;
 
 /// <summary>The list of the HTTP facade.</summary>
-public sealed class ListTests : FacadeTest
+public class ListTests : FacadeTest
 {
     [Fact]
     public async Task A_page_has_text_as_text_and_other_bytes_in_base64()

@@ -3,7 +3,7 @@ using System.Text;
 namespace PaxosStore.Api.Tests.Http;
 
 /// <summary>The transactions of the HTTP facade.</summary>
-public sealed class TxnTests : FacadeTest
+public class TxnTests : FacadeTest
 {
     private const string Put = "{'type':'put','key':'b','value':'v','ttl':1000}";
 

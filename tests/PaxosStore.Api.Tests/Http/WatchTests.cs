@@ -8,7 +8,7 @@ using PaxosStore.Testing.Users;
 namespace PaxosStore.Api.Tests.Http;
 
 /// <summary>The watch of the HTTP facade. The black box resumes it at other members, under faults.</summary>
-public sealed class WatchTests : FacadeTest
+public class WatchTests : FacadeTest
 {
     [Fact]
     public async Task An_event_holds_all_changes_of_its_revision()
