@@ -3,6 +3,7 @@ using System.Net;
 using System.Text;
 using System.Text.Json;
 using Microsoft.AspNetCore.Http;
+using PaxosStore.Api.Consul.Json;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Kv.Primitives;
 
@@ -37,7 +38,15 @@ internal partial class ConsulCall
         using var body = OpenReply("application/json", status);
         body.Values = values;
         var isPretty = Has("pretty");
-        var json = new Utf8JsonWriter(body, new JsonWriterOptions { Indented = isPretty, IndentSize = 4 });
+        var json = new Utf8JsonWriter(
+            body,
+            new JsonWriterOptions
+            {
+                Encoder = GoJsonEncoder.Instance,
+                Indented = isPretty,
+                IndentSize = 4,
+            }
+        );
         await write(new JsonReply(json, body));
         await json.DisposeAsync();
         body.Write(isPretty ? "\n"u8 : []);

@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Collections;
 using System.IO.Pipelines;
 using System.Reflection;
+using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
@@ -64,8 +65,10 @@ internal sealed partial class ConsulJsonContext : JsonSerializerContext;
 /// <summary>Provides the contracts that replies, requests and filters share.</summary>
 internal static class ConsulJson
 {
-    private static readonly JsonSerializerOptions Options = CreateOptions(isPretty: false);
-    private static readonly JsonSerializerOptions PrettyOptions = CreateOptions(isPretty: true);
+    // Stored definitions and hashes use these options. With other escapes, an equal record would count as changed.
+    private static readonly JsonSerializerOptions Options = CreateOptions(encoder: null, isPretty: false);
+    private static readonly JsonSerializerOptions ReplyOptions = CreateOptions(GoJsonEncoder.Instance, isPretty: false);
+    private static readonly JsonSerializerOptions PrettyOptions = CreateOptions(GoJsonEncoder.Instance, isPretty: true);
 
     internal static JsonTypeInfo<T> Contract<T>() => (JsonTypeInfo<T>)Options.GetTypeInfo(typeof(T));
 
@@ -77,16 +80,17 @@ internal static class ConsulJson
     /// </remarks>
     internal static async Task WriteAsync<T>(PipeWriter output, T value, bool isPretty, CancellationToken cancellation)
     {
-        var contract = (JsonTypeInfo<T>)(isPretty ? PrettyOptions : Options).GetTypeInfo(typeof(T));
+        var contract = (JsonTypeInfo<T>)(isPretty ? PrettyOptions : ReplyOptions).GetTypeInfo(typeof(T));
         await JsonSerializer.SerializeAsync(output, value, contract, cancellation);
         output.Write(isPretty ? "\n"u8 : []);
     }
 
-    private static JsonSerializerOptions CreateOptions(bool isPretty)
+    private static JsonSerializerOptions CreateOptions(JavaScriptEncoder? encoder, bool isPretty)
     {
         var options = new JsonSerializerOptions
         {
             TypeInfoResolver = ConsulJsonContext.Default.WithAddedModifier(ApplyOmitEmpty),
+            Encoder = encoder,
             WriteIndented = isPretty,
             IndentSize = 4,
             Converters =
