@@ -88,7 +88,14 @@ internal sealed class StoreConfigurationProvider(StoreConfigurationSource source
         var data = new Dictionary<string, string?>(StringComparer.OrdinalIgnoreCase);
         foreach (var (key, entry) in state.Entries)
         {
-            data[key.ToString()[_prefix.Length..].Replace('/', ':')] = entry.Value.ToString();
+            // Consul's tools store a folder as an empty key that ends with a slash. As a setting, it would bind as one
+            // more item of a list, or as a dictionary's entry without a name.
+            var (name, text) = (key.ToString(), entry.Value.ToString());
+            if (text.Length > 0 || !name.EndsWith('/'))
+            {
+                // A value that comes from a file may begin with a byte order mark.
+                data[name[_prefix.Length..].Replace('/', ':')] = text is ['\uFEFF', .. var rest] ? rest : text;
+            }
         }
 
         Data = data;

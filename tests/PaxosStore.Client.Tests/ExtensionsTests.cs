@@ -71,6 +71,24 @@ public class ExtensionsTests
     }
 
     [Fact]
+    public async Task Folders_and_byte_order_marks_are_no_part_of_the_configuration()
+    {
+        await using var server = await StartStoreAsync();
+        using var client = new PaxosStoreClient(server.Endpoint);
+        (string Key, string Value)[] keys = [("", ""), ("Hosts/", ""), ("Hosts/0", "\uFEFFa"), ("Hosts/1", "")];
+        await Task.WhenAll(keys.Select(entry => client.PutAsync("shop/" + entry.Key, entry.Value)));
+        using var configuration = new ConfigurationManager();
+
+        configuration.AddPaxosStore(client, "shop");
+
+        Assert.Equal(
+            ["a", ""],
+            Assert.Single(configuration.GetChildren()).GetChildren().Select(host => host.Value),
+            StringComparer.Ordinal
+        );
+    }
+
+    [Fact]
     [Trait("Suite", "Long")]
     public void Optional_configuration_does_not_wait_for_the_request_timeout()
     {
