@@ -60,6 +60,12 @@ public sealed record ConsulOptions(string NodeName, string Address, OptionValues
     /// <summary>How long resolvers may cache the records of a node.</summary>
     public TimeSpan NodeTtl { get; init; } = Values.Get<TimeSpan>("consul-dns-node-ttl");
 
+    /// <summary>Whether DNS leaves out the instances that have a warning.</summary>
+    public bool DnsOnlyPassing { get; init; } = Values.Get<bool>("consul-dns-only-passing");
+
+    /// <summary>Whether a UDP answer that lacks some instances has the truncation flag.</summary>
+    public bool DnsMarksTruncation { get; init; } = Values.Get<bool>("consul-dns-enable-truncate");
+
     /// <summary>Reads and checks the options. Returns null if the API is disabled.</summary>
     /// <exception cref="MemberStartupException">An option is invalid.</exception>
     public static ConsulOptions? Read(OptionValues values)
@@ -88,6 +94,12 @@ public sealed record ConsulOptions(string NodeName, string Address, OptionValues
         if (values.Get<string>(option) is not { Length: > 0 } path)
         {
             return "";
+        }
+
+        if (Guid.TryParseExact(path, "D", out _) && !File.Exists(path))
+        {
+            // The usual error would put the token into the log, as the name of a missing file.
+            throw new MemberStartupException($"--{option} names a file: save the token in one, and give its path");
         }
 
         var token = OptionValue.ReadFile(path, $"--{option}").Trim();

@@ -31,8 +31,8 @@ internal static partial class AgentLog
     [LoggerMessage(LogLevel.Error, "could not apply the definition files: {reason}")]
     internal static partial void FilesNotRead(this ILogger logger, string reason);
 
-    [LoggerMessage(LogLevel.Warning, "ignored {setting}: the agent takes it from its flags, or has no use for it")]
-    internal static partial void SettingIgnored(this ILogger logger, string setting);
+    [LoggerMessage(LogLevel.Information, "these settings in --config-dir have no effect: {names}")]
+    internal static partial void SettingsIgnored(this ILogger logger, string names);
 
     [LoggerMessage(LogLevel.Warning, "skipped {path}: the extension must be .hcl or .json, in lower case")]
     internal static partial void FileSkipped(this ILogger logger, string path);

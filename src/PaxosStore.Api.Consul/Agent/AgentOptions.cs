@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Security;
+using PaxosStore.Api.Consul.Dns;
 using PaxosStore.Platform.Tls;
 
 namespace PaxosStore.Api.Consul.Agent;
@@ -10,11 +11,11 @@ namespace PaxosStore.Api.Consul.Agent;
 /// <param name="Servers">The URLs of the members' Consul API.</param>
 public sealed record AgentOptions(string NodeName, IPAddress Address, IReadOnlyList<Uri> Servers)
 {
-    /// <summary>The address of the agent's HTTP API.</summary>
-    public IPEndPoint HttpEndPoint { get; init; } = new(IPAddress.Loopback, 8500);
+    /// <summary>The addresses of the agent's HTTP API. All have one port.</summary>
+    public IReadOnlyList<IPEndPoint> HttpEndPoints { get; init; } = [new(IPAddress.Loopback, 8500)];
 
-    /// <summary>The address on which the agent answers DNS queries, or null for none.</summary>
-    public IPEndPoint? DnsEndPoint { get; init; }
+    /// <summary>The addresses on which the agent answers DNS queries.</summary>
+    public IReadOnlyList<IPEndPoint> DnsEndPoints { get; init; } = [];
 
     /// <summary>The DNS port of the servers.</summary>
     public int ServerDnsPort { get; init; } = 8600;
@@ -28,6 +29,9 @@ public sealed record AgentOptions(string NodeName, IPAddress Address, IReadOnlyL
     /// <summary>Whether the files in <see cref="ConfigDirectory"/> may define script checks.</summary>
     public bool EnableLocalScriptChecks { get; init; }
 
+    /// <summary>The settings and blocks in <see cref="ConfigDirectory"/> that count as absent, in lower case.</summary>
+    public IReadOnlyCollection<string> IgnoredSettings { get; init; } = [];
+
     /// <summary>The agent's ACL token. It needs write access to the node.</summary>
     public string Token { get; init; } = "";
 
@@ -36,4 +40,15 @@ public sealed record AgentOptions(string NodeName, IPAddress Address, IReadOnlyL
 
     /// <summary>The TLS settings for servers with an HTTPS URL.</summary>
     public SslClientAuthenticationOptions Tls { get; init; } = ChainCheck.CreateClientOptions();
+
+    /// <summary>The token that DNS uses in place of <see cref="DefaultToken"/>, or an empty string.</summary>
+    internal string DnsToken { get; init; } = "";
+
+    internal DnsRules DnsRules { get; init; } = DnsRules.None;
+
+    /// <summary>A second domain with the same names, or null.</summary>
+    internal string? OtherDomain { get; init; }
+
+    /// <summary>The DNS servers for other domains. Without any, the members ask theirs.</summary>
+    internal IReadOnlyList<IPEndPoint> Recursors { get; init; } = [];
 }

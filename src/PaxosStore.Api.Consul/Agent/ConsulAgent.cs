@@ -2,6 +2,7 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Api.Consul.Checks;
 using PaxosStore.Api.Consul.Dns;
@@ -21,31 +22,40 @@ public static class ConsulAgent
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentNullException.ThrowIfNull(options);
         var files = DefinitionFiles.Read(options);
+        options = files.Settings.Complete(options);
         if (options.EnableLocalScriptChecks)
         {
             IgnoredSignals.HandleBrokenPipes();
         }
 
         builder.AddHttpServer();
-        builder.WebHost.ConfigureKestrel(kestrel => kestrel.Listen(options.HttpEndPoint, port =>
-            {
-                var connections = port.ApplicationServices.GetRequiredService<AgentConnections>();
-                port.Use(next => connection => connections.ServeAsync(connection, next));
-                port.UseHttp1();
-            }));
+        foreach (var http in options.HttpEndPoints)
+        {
+            builder.WebHost.ConfigureKestrel(kestrel => kestrel.Listen(http, port =>
+                {
+                    var connections = port.ApplicationServices.GetRequiredService<AgentConnections>();
+                    port.Use(next => connection => connections.ServeAsync(connection, next));
+                    port.UseHttp1();
+                }));
+        }
+
         builder.Services.Configure<SocketTransportOptions>(sockets =>
             sockets.MaxReadBufferSize = AgentConnections.ReadAheadBytes
         );
 
         // YARP warns of each abandoned blocking query. The agent reports failed servers itself.
         builder.Logging.AddFilter("Yarp", LogLevel.Error);
-        var apiOptions = new ConsulOptions(options.NodeName, options.Address.ToString());
+        var apiOptions = new ConsulOptions(options.NodeName, options.Address.ToString())
+        {
+            Recursors = options.Recursors,
+        };
         builder
             .Services.AddHttpForwarder()
             .AddSingleton(TimeProvider.System)
             .AddSingleton(options)
             .AddSingleton(apiOptions)
             .AddSingleton(files)
+            .AddSingleton(new MemberRequirements(options, files.Settings))
             .AddSingleton(new CheckProbe(new LocalTargetResolver(), apiOptions))
             .AddSingleton<RefusalLog>()
             .AddSingleton<AgentConnections>()
@@ -60,15 +70,17 @@ public static class ConsulAgent
             .AddSingleton<HostWriter>()
             .AddSingleton<HostEndpoint>()
             .AddSingleton<LocalRouter>()
+            .AddSingleton<DnsRecursors>()
             .AddSingleton<IDnsResponder, DnsForwarder>()
             .AddHostedService(provider => provider.GetRequiredService<HostStore>())
             .AddHostedService(provider => provider.GetRequiredService<ServerSelector>())
-            .AddHostedService<AclRequirement>()
+            .AddHostedService<MemberRequirements.Retry>()
             .AddHostedService(provider => provider.GetRequiredService<SyncLoop>())
             .AddHostedService<LocalChecks>();
-        if (options.DnsEndPoint is { } dns)
+        foreach (var dns in options.DnsEndPoints)
         {
-            builder.Services.AddHostedService(provider =>
+            // AddHostedService would keep only the first service of a type.
+            builder.Services.AddSingleton<IHostedService>(provider =>
                 ActivatorUtilities.CreateInstance<DnsListener>(provider, dns)
             );
         }
@@ -87,6 +99,25 @@ public static class ConsulAgent
             throw;
         }
     }
+
+    /// <summary>Checks the files as a start does. It opens no port, and leaves the data directory alone.</summary>
+    /// <returns>False if no member has answered, so that the settings which depend on them are unchecked.</returns>
+    /// <exception cref="IOException">A start would fail.</exception>
+    public static Task<bool> ValidateAsync(AgentOptions options, CancellationToken cancellation)
+    {
+        ArgumentNullException.ThrowIfNull(options);
+        var settings = DefinitionFiles.Read(options).Settings;
+        return new MemberRequirements(settings.Complete(options), settings).TryVerifyAsync(cancellation);
+    }
+
+    /// <summary>Compares the files with the members, before a built agent starts and registers its node.</summary>
+    /// <exception cref="IOException">The members differ from the files.</exception>
+    public static Task CheckMembersAsync(IServiceProvider agent, CancellationToken cancellation) =>
+        agent.GetRequiredService<MemberRequirements>().TryVerifyAsync(cancellation);
+
+    /// <summary>Returns the difference from the members for which the agent has stopped, or null.</summary>
+    public static IOException? FindFailure(IServiceProvider agent) =>
+        agent.GetRequiredService<MemberRequirements>().Failure;
 
     /// <summary>Reports each renewal of the agent's lease: the reason of its failure, or null.</summary>
     public static void ObserveLease(IServiceProvider agent, Action<string?> report) =>

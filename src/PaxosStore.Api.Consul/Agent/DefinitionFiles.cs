@@ -12,7 +12,7 @@ namespace PaxosStore.Api.Consul.Agent;
 internal sealed record FileDefinition(EntryRegistration Registration, Registrant By);
 
 /// <summary>The services and checks of a <c>consul.d</c> directory, validated by the servers' rules.</summary>
-internal sealed class DefinitionFiles(bool allowsScripts)
+internal sealed class DefinitionFiles(bool allowsScripts, IReadOnlyCollection<string> waived)
 {
     private const string AnyNode = "node";
 
@@ -35,22 +35,26 @@ internal sealed class DefinitionFiles(bool allowsScripts)
     /// <summary>Files such as WEB.HCL, which look like definitions. Consul skips them too.</summary>
     internal List<string> SkippedFiles { get; } = [];
 
-    internal AgentSettings Settings { get; } = new();
+    internal AgentSettings Settings { get; } = new(waived);
 
     /// <exception cref="IOException">
-    /// A file is invalid, or has a restriction that the agent would not honour.
+    /// A file is invalid, or has a setting that the agent would not honour.
     /// </exception>
     internal static DefinitionFiles Read(AgentOptions options)
     {
-        var files = Read(options.ConfigDirectory, options.EnableLocalScriptChecks);
+        var files = Read(options.ConfigDirectory, options.EnableLocalScriptChecks, options.IgnoredSettings);
         files.Settings.RequireHonoured(options);
         return files;
     }
 
     /// <exception cref="IOException">A file is unreadable or invalid.</exception>
-    internal static DefinitionFiles Read(string? directory, bool allowsScripts = false)
+    internal static DefinitionFiles Read(
+        string? directory,
+        bool allowsScripts = false,
+        IReadOnlyCollection<string>? waived = null
+    )
     {
-        var files = new DefinitionFiles(allowsScripts);
+        var files = new DefinitionFiles(allowsScripts, waived ?? []);
         var current = directory;
         try
         {
@@ -61,6 +65,7 @@ internal sealed class DefinitionFiles(bool allowsScripts)
                 files.AddFile(path, HclReader.Parse(TextFile.Read(path)));
             }
 
+            files.CompleteTokens();
             files.SkippedFiles.AddRange(
                 paths.Where(path => !IsDefinitionFile(path) && IsDefinitionFile(path.ToLowerInvariant()))
             );
@@ -73,6 +78,20 @@ internal sealed class DefinitionFiles(bool allowsScripts)
     }
 
     private static bool IsDefinitionFile(string path) => Path.GetExtension(path) is ".json" or ".hcl";
+
+    /// <summary>The token for definitions without one may stand in any file, so this comes after all of them.</summary>
+    private void CompleteTokens()
+    {
+        var token = Settings.FindToken("acl.tokens.config_file_service_registration");
+        foreach (var definitions in (List<FileDefinition>[])[Services, Checks])
+        {
+            for (var i = 0; i < definitions.Count; i++)
+            {
+                var by = definitions[i].By;
+                definitions[i] = definitions[i] with { By = by with { Token = by.Token.IfEmpty(token) } };
+            }
+        }
+    }
 
     private void AddFile(string path, JsonObject root)
     {

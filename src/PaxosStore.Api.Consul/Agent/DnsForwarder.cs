@@ -1,7 +1,10 @@
 using System.Net;
 using System.Net.Sockets;
+using System.Text;
+using ARSoft.Tools.Net;
 using ARSoft.Tools.Net.Dns;
 using Microsoft.Extensions.Logging;
+using PaxosStore.Api.Consul.AgentSupport;
 using PaxosStore.Api.Consul.Dns;
 using PaxosStore.Kv.Consul;
 
@@ -15,6 +18,7 @@ namespace PaxosStore.Api.Consul.Agent;
 internal sealed class DnsForwarder(
     AgentOptions options,
     ServerSelector servers,
+    DnsRecursors recursors,
     TimeProvider time,
     ILogger<DnsForwarder> logger
 ) : IDnsResponder
@@ -24,20 +28,66 @@ internal sealed class DnsForwarder(
     // As long as a resolver waits. A server reaches its third recursor after four seconds.
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(5);
 
-    private readonly string? _tokenDigest =
-        options.DefaultToken.Length > 0 ? AclToken.DigestOf(options.DefaultToken) : null;
+    private readonly EDnsOptionBase[] _options = Describe(options, options.DnsRules);
+    private readonly EDnsOptionBase[] _otherOptions = Describe(
+        options,
+        options.DnsRules with
+        {
+            Domain = options.OtherDomain,
+        }
+    );
+    private readonly DomainName? _domain = options.DnsRules.Domain is { } domain ? DomainName.Parse(domain) : null;
+    private readonly DomainName? _otherDomain = options.OtherDomain is { } other ? DomainName.Parse(other) : null;
     private readonly ConnectionTable _queries = new(ConnectionLimit.MaxAuxiliarySockets);
     private readonly LogThrottle _logThrottle = new(time);
 
     public async Task<byte[]> RespondAsync(DnsQuery query, CancellationToken stopping)
     {
+        // With recursors of its own, a host resolves other domains also while the members are down. A reverse lookup
+        // goes to the members first, because the catalog may have the address.
+        var name = query.Question.Name;
+        var isOwn = IsIn(name, _domain) || IsIn(name, _otherDomain);
+        var mayRecurse = recursors.IsEnabled && !isOwn;
+        var asksMembers = !mayRecurse || DnsRecords.ParseReverseName(name) is not null;
+        return (asksMembers ? await AskMembersAsync(query, stopping) : null)
+            ?? (mayRecurse ? await recursors.ForwardAsync(query, stopping) : null)
+            ?? query.Encode(query.CreateResponse(ReturnCode.ServerFailure));
+    }
+
+    private static bool IsIn(DomainName name, DomainName? domain) =>
+        domain is not null && name.IsEqualOrSubDomainOf(domain);
+
+    /// <summary>Returns the options that tell a member the host's token and rules.</summary>
+    private static EDnsOptionBase[] Describe(AgentOptions agent, DnsRules rules)
+    {
+        List<EDnsOptionBase> described = [];
+        if (agent.DnsToken.IfEmpty(agent.DefaultToken) is { Length: > 0 } token)
+        {
+            described.Add(
+                new UnknownOption(AgentProtocol.DnsTokenOption, Encoding.ASCII.GetBytes(AclToken.DigestOf(token)))
+            );
+        }
+
+        if (rules != DnsRules.None)
+        {
+            described.Add(new UnknownOption(AgentProtocol.DnsRulesOption, rules.Encode()));
+        }
+
+        return [.. described];
+    }
+
+    /// <summary>One domain may lie inside the other, and then the longer one counts.</summary>
+    private EDnsOptionBase[] GetOptions(DomainName name) =>
+        IsIn(name, _otherDomain) && !(IsIn(name, _domain) && _domain!.LabelCount > _otherDomain!.LabelCount)
+            ? _otherOptions
+            : _options;
+
+    private async Task<byte[]?> AskMembersAsync(DnsQuery query, CancellationToken stopping)
+    {
         using var pending = new PendingQuery(_queries, query.Client, stopping);
         try
         {
-            if (await RaceAsync(query, pending.Ended).WaitAsync(MaxWait, time, pending.Ended) is { } reply)
-            {
-                return reply;
-            }
+            return await RaceAsync(query, pending.Ended).WaitAsync(MaxWait, time, pending.Ended);
         }
         catch (TimeoutException)
         {
@@ -48,7 +98,7 @@ internal sealed class DnsForwarder(
             // The query has no place, or the agent stops.
         }
 
-        return query.Encode(query.CreateResponse(ReturnCode.ServerFailure));
+        return null;
     }
 
     /// <summary>Returns the first reply other than SERVFAIL, or null.</summary>
@@ -98,7 +148,13 @@ internal sealed class DnsForwarder(
         }
 
         Task<byte[]> SendAsync(IPAddress address, CancellationToken lost) =>
-            DnsExchange.AskAsync(new(address, options.ServerDnsPort), query, ushort.MaxValue, _tokenDigest, lost);
+            DnsExchange.AskAsync(
+                new(address, options.ServerDnsPort),
+                query,
+                ushort.MaxValue,
+                GetOptions(query.Question.Name),
+                lost
+            );
     }
 
     private void Report(string server, string reason)

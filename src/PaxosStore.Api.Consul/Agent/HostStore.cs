@@ -180,11 +180,7 @@ internal sealed class HostStore : BackgroundService
         try
         {
             var files = DefinitionFiles.Read(_options);
-            if (files.Settings.RequiresAcls && !_files.Settings.RequiresAcls)
-            {
-                throw new IOException("acl.default_policy has become deny, which needs a restart of the agent");
-            }
-
+            files.Settings.RequireSameAs(_files.Settings);
             Update(state =>
             {
                 _files = files;
@@ -218,7 +214,12 @@ internal sealed class HostStore : BackgroundService
     private string? ReportFiles()
     {
         var files = _files;
-        files.Settings.ListIgnored(_options).ToList().ForEach(_logger.SettingIgnored);
+        if (files.Settings.ListIgnored(_options) is [_, ..] ignored)
+        {
+            var names = string.Join(", ", ignored);
+            _logger.SettingsIgnored(names);
+        }
+
         files.SkippedFiles.ForEach(_logger.FileSkipped);
         _logger.FilesRead(files.ServiceIds.Count, files.CheckIds.Count);
         var orphan = files.Checks.Find(check =>

@@ -264,7 +264,7 @@ internal sealed class SyncLoop(
             _isInSync ? _entries!.Version : "",
             FindResults(state),
             rights.GetVersions(),
-            options.HttpEndPoint.Port,
+            options.HttpEndPoints[0].Port,
             _entries?.Files.Port,
             Owner: host.Owner,
             SeenOwner: _entries?.Files.Owner ?? host.BootOwner

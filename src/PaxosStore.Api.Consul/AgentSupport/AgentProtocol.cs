@@ -32,6 +32,9 @@ internal static class AgentProtocol
     /// is not encrypted, so it must not carry the secret. No other API accepts a digest as credentials.
     /// </summary>
     internal const EDnsOptionType DnsTokenOption = (EDnsOptionType)65_386;
+
+    /// <summary>The option of a DNS query that holds the <see cref="Dns.DnsRules"/> of the agent's files.</summary>
+    internal const EDnsOptionType DnsRulesOption = (EDnsOptionType)65_387;
 }
 
 /// <summary>The node of the agent that forwarded a request.</summary>

@@ -15,18 +15,18 @@ internal static class DnsExchange
     /// <param name="server">The server to ask.</param>
     /// <param name="query">The client's query.</param>
     /// <param name="maxUdpBytes">The longest datagram to ask for.</param>
-    /// <param name="tokenDigest">The digest of an agent's default token, or null.</param>
+    /// <param name="options">What an agent tells a member.</param>
     /// <param name="deadline">Ends the attempt.</param>
     /// <exception cref="SocketException">The server is unreachable, or breaks the protocol.</exception>
     internal static async Task<byte[]> AskAsync(
         IPEndPoint server,
         DnsQuery query,
         int maxUdpBytes,
-        string? tokenDigest,
+        EDnsOptionBase[] options,
         CancellationToken deadline
     )
     {
-        var sent = query.EncodeForServer(maxUdpBytes, tokenDigest);
+        var sent = query.EncodeForServer(maxUdpBytes, options);
         var target = (IPEndPoint)DualStack.Unmap(server)!;
         if (query.Protocol != TransportProtocol.Udp)
         {

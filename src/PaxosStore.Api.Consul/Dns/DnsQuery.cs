@@ -14,8 +14,8 @@ internal sealed class DnsQuery
 {
     private const int MaxUdpBytes = 65_000;
 
-    // An agent needs an EDNS record for its token, also if its client has sent none. It then states this buffer size,
-    // and gets a reply without EDNS that it can relay as it is.
+    // An agent needs an EDNS record for its options, also if its client has sent none. It then states this buffer
+    // size, and gets a reply without EDNS that it can relay as it is.
     private const ushort NoEdns = 0;
 
     private readonly byte[] _question;
@@ -35,6 +35,15 @@ internal sealed class DnsQuery
         if (edns.Options.Find(option => option.Type == AgentProtocol.DnsTokenOption) is UnknownOption token)
         {
             TokenDigest = Encoding.ASCII.GetString(token.Data ?? []);
+        }
+
+        if (edns.Options.Find(option => option.Type == AgentProtocol.DnsRulesOption) is UnknownOption rules)
+        {
+            Rules = DnsRules.Parse(rules.Data);
+        }
+
+        if (TokenDigest is not null || Rules is not null)
+        {
             message.IsEDnsEnabled = edns.UdpPayloadSize != NoEdns;
         }
 
@@ -49,6 +58,9 @@ internal sealed class DnsQuery
 
     /// <summary>The digest of the default token of the agent that asks, or null.</summary>
     internal string? TokenDigest { get; }
+
+    /// <summary>The settings of the agent that asks, or null.</summary>
+    internal DnsRules? Rules { get; }
 
     internal bool HasUnknownEdnsVersion => _message.EDnsOptions is { Version: not 0 };
 
@@ -109,13 +121,10 @@ internal sealed class DnsQuery
     /// concern one hop (RFC 6891, 6.1.1), and a recursor must not learn an agent's token.
     /// </summary>
     /// <param name="maxBytes">The longest datagram to ask for.</param>
-    /// <param name="tokenDigest">The digest of an agent's default token, or null.</param>
-    internal byte[] EncodeForServer(int maxBytes, string? tokenDigest)
+    /// <param name="options">What an agent tells a member.</param>
+    internal byte[] EncodeForServer(int maxBytes, EDnsOptionBase[] options)
     {
         var size = (ushort)Math.Min(_message.EDnsOptions?.UdpPayloadSize ?? NoEdns, maxBytes);
-        EDnsOptionBase[] options = tokenDigest is null
-            ? []
-            : [new UnknownOption(AgentProtocol.DnsTokenOption, Encoding.ASCII.GetBytes(tokenDigest))];
         var message = new DnsMessage
         {
             IsRecursionDesired = _message.IsRecursionDesired,

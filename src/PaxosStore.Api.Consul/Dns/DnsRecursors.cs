@@ -61,7 +61,7 @@ internal sealed class DnsRecursors(ConsulOptions options, TimeProvider time, ILo
         using var deadline = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, ended);
         try
         {
-            return await DnsExchange.AskAsync(server, query, MaxUdpBytes, tokenDigest: null, deadline.Token);
+            return await DnsExchange.AskAsync(server, query, MaxUdpBytes, options: [], deadline.Token);
         }
         catch (Exception e) when (e is SocketException or OperationCanceledException)
         {

@@ -53,9 +53,11 @@ internal sealed class DnsResponder(
         {
             account.Memory.ChargeInput(MemoryFactors.DnsQueryBytes);
 
+            var rules = query.Rules?.ApplyTo(options) ?? options;
+
             // Other domains need neither the store nor a token. If they waited for the store, a member that is its own
             // host's resolver could not look up the peers without which it can't serve.
-            if (!DnsZone.MayAnswer(query.Question.Name, options))
+            if (!DnsZone.MayAnswer(query.Question.Name, rules))
             {
                 return await ForwardAsync(query, stopping);
             }
@@ -67,7 +69,7 @@ internal sealed class DnsResponder(
 
             await gate.PassAsync(MaxHold, CancellationToken.None);
             await account.AdmitAsync("DNS", timeout.Token);
-            return await AnswerAsync(query, account, stopping);
+            return await AnswerAsync(query, rules, account, stopping);
         }
         catch (Exception e) when (e is KvException or OperationCanceledException)
         {
@@ -88,7 +90,12 @@ internal sealed class DnsResponder(
         return response;
     }
 
-    private async Task<byte[]> AnswerAsync(DnsQuery query, RequestAccount account, CancellationToken stopping)
+    private async Task<byte[]> AnswerAsync(
+        DnsQuery query,
+        ConsulOptions rules,
+        RequestAccount account,
+        CancellationToken stopping
+    )
     {
         var response = CreateResponse(query, ReturnCode.NoError);
         var question = query.Question;
@@ -103,7 +110,7 @@ internal sealed class DnsResponder(
             catalog = catalog.ForToken(digest, time.GetUtcNow(), store.LogTimeEstimate);
         }
 
-        var zone = new DnsZone(catalog, options, account, prepared => queries.Execute(catalog, prepared, query.Client));
+        var zone = new DnsZone(catalog, rules, account, prepared => queries.Execute(catalog, prepared, query.Client));
         if (zone.Contains(question.Name))
         {
             if (view.Auth.IsOpen(ClientApi.Consul) && string.IsNullOrEmpty(digest))
@@ -111,7 +118,12 @@ internal sealed class DnsResponder(
                 signIns.RecordSuccess(Resolvers, usesCertificate: false, account.Presence);
             }
 
-            var records = DnsSizeLimit.Trim(await LookupAsync(zone, query, response, stopping), query);
+            var found = await LookupAsync(zone, query, response, stopping);
+            var records = DnsSizeLimit.Trim(found, query);
+            response.IsTruncated =
+                rules.DnsMarksTruncation
+                && query.Protocol == TransportProtocol.Udp
+                && records.Answers.Count < found.Answers.Count;
             response.IsAuthoritiveAnswer = true;
             response.AnswerRecords.AddRange(records.Answers);
             response.AdditionalRecords.AddRange(records.Additional);

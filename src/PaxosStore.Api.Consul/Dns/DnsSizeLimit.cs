@@ -4,8 +4,8 @@ using ARSoft.Tools.Net.Dns;
 namespace PaxosStore.Api.Consul.Dns;
 
 /// <summary>
-/// Shortens a response to what the client can receive. Like Consul, it does not set the truncation flag: any subset of
-/// the instances is a valid answer, and HAProxy discards truncated ones.
+/// Shortens a response to what the client can receive. Like Consul, by default without the truncation flag: any subset
+/// of the instances is a valid answer, and HAProxy discards truncated ones.
 /// </summary>
 internal static class DnsSizeLimit
 {

@@ -257,7 +257,12 @@ internal sealed class DnsZone(
     }
 
     private IEnumerable<ServiceEntry> HealthyInstances(string service, string? tag = null) =>
-        catalog.HealthOf(service, tag).Where(entry => entry.Status != CheckStatus.Critical).Shuffle();
+        catalog
+            .HealthOf(service, tag)
+            .Where(entry =>
+                options.DnsOnlyPassing ? entry.Status == CheckStatus.Passing : entry.Status != CheckStatus.Critical
+            )
+            .Shuffle();
 
     private DomainName? NameOf(string name, string kind) =>
         DnsRecords.ParseName($"{name}.{kind}.{options.Datacenter}.{options.Domain}");

@@ -30,6 +30,8 @@ internal sealed class AgentDebugConfig(ConsulOptions options, TimeSpan minSessio
     public bool ConnectEnabled { get; }
     public string[] DNSAddrs =>
         [.. options.DnsEndPoints.SelectMany(address => new[] { $"tcp://{address}", $"udp://{address}" })];
+    public bool DNSEnableTruncate => options.DnsMarksTruncation;
+    public bool DNSOnlyPassing => options.DnsOnlyPassing;
     public string DNSDomain => options.Domain + ".";
     public int DNSPort => options.DnsEndPoints is [var first, ..] ? first.Port : DisabledPort;
     public string DNSNodeTTL => GoSyntax.FormatDuration(options.NodeTtl);

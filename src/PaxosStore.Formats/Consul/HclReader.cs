@@ -10,13 +10,15 @@ public sealed partial class HclReader
 
     private readonly string _text;
     private readonly bool _isJson;
+    private readonly bool _hasSecrets;
 
     // The next token, which is empty at the end, and its position.
     private string _next = "";
     private int _position;
 
-    private HclReader(string text)
+    private HclReader(string text, bool hasSecrets)
     {
+        _hasSecrets = hasSecrets;
         _text = text;
         _isJson = IsJson(text);
         Advance();
@@ -30,12 +32,14 @@ public sealed partial class HclReader
         // A comment ends only at a line feed, so the first one would hide the rest of such a file.
         !IsJson(text) && text.AsSpan().TrimEnd() is var lines && lines.Contains('\r') && !lines.Contains('\n')
             ? throw new FormatException("its lines end with CR alone: save it with LF or CRLF")
-            : Read(text).ToJson(addsUp: !IsJson(text));
+            : Read(text, hasSecrets: true).ToJson(addsUp: !IsJson(text));
 
+    /// <param name="text">The text.</param>
+    /// <param name="hasSecrets">Whether an error must not show a word or a string, such as a token.</param>
     /// <exception cref="FormatException">The text is invalid.</exception>
-    internal static HclBlock Read(string text)
+    internal static HclBlock Read(string text, bool hasSecrets = false)
     {
-        var reader = new HclReader(text);
+        var reader = new HclReader(text, hasSecrets);
         var root = reader.ReadFields(end: reader.TrySkip("{") ? "}" : "", depth: 0);
         return reader._next.Length == 0 ? root : throw reader.Unexpected();
     }
@@ -199,6 +203,9 @@ public sealed partial class HclReader
             _next switch
             {
                 "" => "unexpected end of file",
+                { Length: > 1 } when _hasSecrets =>
+                    $"unexpected text at column {_position - _text.AsSpan(0, _position).LastIndexOf('\n')}"
+                        + (advice.Length > 0 ? advice : "; check its quotation marks"),
                 _ => $"unexpected {_next}{advice}",
             }
         );

@@ -63,7 +63,12 @@ public record ConfigOption(string Name, string Help, OptionType Type)
         }
         catch (FormatException e)
         {
-            throw new MemberStartupException($"{source}: {e.Message}");
+            // A list is split before its items are read, so the error of an item could show a part of a password.
+            throw new MemberStartupException(
+                Type.IsSecret || OptionValue.MayHavePassword(text)
+                    ? $"{source}: {OptionValue.Hidden} is invalid; expected {Type.Expected}"
+                    : $"{source}: {e.Message}"
+            );
         }
     }
 }

@@ -13,7 +13,8 @@ public static class DnsValues
 
     internal static string? ParseLabel(string text) => IsLabel(text) ? text.ToLowerInvariant() : null;
 
-    internal static string? ParseDomain(string text)
+    /// <summary>Returns a domain in lower case, without its outer dots.</summary>
+    public static string? ParseDomain(string text)
     {
         var domain = text.Trim('.').ToLowerInvariant();
         return domain.Length <= MaxDomainLength && domain.Split('.').All(IsLabel) ? domain : null;
@@ -22,7 +23,8 @@ public static class DnsValues
     /// <summary>Checks a host name, and keeps its spelling.</summary>
     public static string? ParseHostName(string text) => ParseDomain(text) is null ? null : text;
 
-    internal static IPEndPoint[]? ParseServers(string text)
+    /// <summary>Parses IP addresses with optional ports, separated by commas.</summary>
+    public static IPEndPoint[]? ParseServers(string text)
     {
         var servers = new List<IPEndPoint>();
         foreach (var part in OptionValue.Split(text))

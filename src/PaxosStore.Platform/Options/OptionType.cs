@@ -19,6 +19,9 @@ public sealed record OptionType(string Placeholder, string Expected, Func<string
     /// <summary>Whether the flag may be given without a value, meaning true.</summary>
     public bool IsSwitch { get; init; }
 
+    /// <summary>Whether a value may be a password, which no error must show.</summary>
+    public bool IsSecret { get; private init; }
+
     /// <summary>Whether the values are durations that need a unit.</summary>
     public bool NeedsTimeUnit { get; private init; }
 
@@ -79,7 +82,10 @@ public sealed record OptionType(string Placeholder, string Expected, Func<string
                 "USER:HASH",
                 "USER:HASH, where HASH is the output of: printf USER:PASSWORD | openssl sha1 -binary | base64",
                 ReadDigest
-            ),
+            )
+            {
+                IsSecret = true,
+            },
 
             // Uri[]
             ["urls"] => Urls(listens: false),
@@ -91,10 +97,13 @@ public sealed record OptionType(string Placeholder, string Expected, Func<string
                 ReadZooKeeperUrls
             ),
 
-            // string[], (string Name, Uri Url)[], IPAddress, IPNetwork[] and IPEndPoint[]
+            // string[], (string Name, Uri Url)[], IPAddress, IPAddress[], IPNetwork[] and IPEndPoint[]
             ["list"] => new("LIST", "some text", OptionValue.Split) { IsVerbatim = true },
             ["members"] => Members(),
             ["address"] => new("ADDRESS", "an IP address", OptionValue.ParseAddress),
+            ["addresses"] => new("ADDRESSES", "IP addresses separated by commas", text =>
+                ReadList(text, part => OptionValue.ParseAddress(part) ?? throw Invalid(part, "an IP address"))
+            ),
             ["networks"] => new("NETWORKS", "networks separated by commas, such as 10.0.0.0/8,fd00::/8", ReadNetworks),
             ["dns-servers"] => new(
                 "ADDRESSES",

@@ -7,6 +7,9 @@ namespace PaxosStore.Platform.Options;
 /// <summary>Parses durations, sizes, URLs and lists as operators write them.</summary>
 public static partial class OptionValue
 {
+    /// <summary>Stands for a value that an error does not show.</summary>
+    internal const string Hidden = "the value, which may have a password,";
+
     private static readonly string[] GoUnits = ["ns", "us", "ms", "s", "m", "h"];
 
     /// <summary>
@@ -19,6 +22,11 @@ public static partial class OptionValue
             ? trimmed[1..^1].Trim()
             : trimmed;
     }
+
+    /// <summary>Quotes an invalid address for an error, unless it may have the form user:password@host.</summary>
+    public static string QuoteAddress(string text) => MayHavePassword(text) ? Hidden : $"'{text}'";
+
+    internal static bool MayHavePassword(string text) => text.Contains('@', StringComparison.Ordinal);
 
     /// <summary>Splits a list at its commas.</summary>
     public static string[] Split(string text) =>

@@ -11,6 +11,9 @@ namespace PaxosStore.Server.Agent;
 /// <summary>The flags of <c>paxosstore agent</c>.</summary>
 internal static class AgentFlags
 {
+    private const int DefaultHttpPort = 8500;
+    private const int DefaultDnsPort = 8600;
+
     /// <summary>The flags in <c>agent.conf</c>, and the server's flags for logging.</summary>
     internal static IReadOnlyDictionary<string, ConfigOption> All { get; } = ReadFlags();
 
@@ -31,26 +34,41 @@ internal static class AgentFlags
         }
 
         var directory = values.Get<string>("config-dir") is { Length: > 0 } given ? given : null;
-        var files = AgentSettings.Read(directory, values.Get<bool>("enable-local-script-checks"));
+        var ignored = Array.ConvertAll(values.Get<string[]>("ignore-settings"), setting => setting.ToLowerInvariant());
+        var files = AgentSettings.Read(directory, values.Get<bool>("enable-local-script-checks"), ignored);
         var name = values.Get<string?>("node")
             ?? files.FindNodeName()
             ?? DnsValues.ParseHostName(Dns.GetHostName())
             ?? throw new MemberStartupException("the host name is not a valid node name: set one with --node");
         var address = values.Get<IPAddress?>("advertise") ?? files.FindAddress() ?? ExternalAddress.Find();
-        var client = DualStack.Widen(values.Get<IPAddress>("client"));
-        var dnsPort = values.Get<int>("dns-port");
+        var defaultToken = ConsulOptions.ReadToken(values, "default-token-file");
+        var client = values.Has("client") ? values.Get<IPAddress[]>("client") : null;
+        var httpAddresses = client ?? files.FindHttpAddresses(defaultToken.Length > 0 || values.Has("cert-file"));
+        var dnsPort = values.Get<int?>("dns-port") ?? files.FindDnsPort() ?? DefaultDnsPort;
         return new AgentOptions(name, address, servers)
         {
-            HttpEndPoint = new IPEndPoint(client, values.Get<int>("http-port")),
-            DnsEndPoint = dnsPort == 0 ? null : new IPEndPoint(client, dnsPort),
+            HttpEndPoints = ListenAt(
+                httpAddresses,
+                values.Get<int?>("http-port") ?? files.FindHttpPort() ?? DefaultHttpPort
+            ),
+            DnsEndPoints = dnsPort == 0 ? [] : ListenAt(client ?? files.FindDnsAddresses(), dnsPort),
             ServerDnsPort = values.Get<int>("server-dns-port"),
             DataDirectory = values.Get<string>("data-dir") is { Length: > 0 } data ? data : null,
             ConfigDirectory = directory,
+            IgnoredSettings = ignored,
             EnableLocalScriptChecks = values.Get<bool>("enable-local-script-checks"),
             Token = ConsulOptions.ReadToken(values, "token-file"),
-            DefaultToken = ConsulOptions.ReadToken(values, "default-token-file"),
+            DefaultToken = defaultToken,
             Tls = ReadTls(values, servers),
         };
+    }
+
+    /// <summary>A wildcard takes the port on all addresses, so no other could be bound beside it.</summary>
+    private static IPEndPoint[] ListenAt(IPAddress[]? addresses, int port)
+    {
+        IPAddress[] all = [.. (addresses ?? [IPAddress.Loopback]).Select(DualStack.Widen).Distinct()];
+        var wildcard = Array.Find(all, address => address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any));
+        return Array.ConvertAll(wildcard is null ? all : [wildcard], address => new IPEndPoint(address, port));
     }
 
     private static OrderedDictionary<string, ConfigOption> ReadFlags()

@@ -1,3 +1,4 @@
+using System.Net;
 using System.Net.Sockets;
 using System.Runtime.InteropServices;
 using System.Security.Cryptography;
@@ -41,8 +42,15 @@ internal static class AgentProgram
             }
 
             var options = AgentFlags.ToOptions(commandLine.Values);
+            if (commandLine.Values.Get<bool>("validate"))
+            {
+                await output.WriteLineAsync(await ValidateAsync(options));
+                return Lifecycle.Success;
+            }
+
             await using var app = ConsulAgent.Build(CreateBuilder(commandLine.Values), options);
             failureCode = Lifecycle.Failure;
+            await ConsulAgent.CheckMembersAsync(app.Services, CancellationToken.None);
             return await RunAsync(app, options);
         }
         catch (Exception e) when (IsExpected(e))
@@ -61,6 +69,18 @@ internal static class AgentProgram
                 or UnauthorizedAccessException
                 or CryptographicException;
 
+    private static async Task<string> ValidateAsync(AgentOptions options)
+    {
+        // A running agent has the ports, so this tests only that the host has the addresses.
+        Ports.RequireFree(
+            from endpoint in options.HttpEndPoints.Concat(options.DnsEndPoints)
+            select ("--client", new Uri($"http://{new IPEndPoint(endpoint.Address, 0)}"))
+        );
+        return await ConsulAgent.ValidateAsync(options, CancellationToken.None)
+            ? "the configuration is valid"
+            : "the configuration is valid, but no member answers: the datacenter and the ACLs are unchecked";
+    }
+
     private static WebApplicationBuilder CreateBuilder(OptionValues values)
     {
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
@@ -72,12 +92,8 @@ internal static class AgentProgram
     /// <summary>Runs the agent until it is asked to stop or fails, and returns the exit code.</summary>
     internal static async Task<int> RunAsync(WebApplication app, AgentOptions options)
     {
-        Ports.RequireFree([("--client or --http-port", new Uri($"http://{options.HttpEndPoint}"))]);
-        if (options.DnsEndPoint is { } dns)
-        {
-            Ports.RequireFree([("--client or --dns-port", new Uri($"http://{dns}"))]);
-        }
-
+        Ports.RequireFree(options.HttpEndPoints.Select(http => ("--client or --http-port", new Uri($"http://{http}"))));
+        Ports.RequireFree(options.DnsEndPoints.Select(dns => ("--client or --dns-port", new Uri($"http://{dns}"))));
         using var manager = new ServiceManager(app.Services.GetRequiredService<ILogger<ServiceManager>>());
         IgnoredSignals.AllowHangUp();
         using var reload = PosixSignalRegistration.Create(PosixSignal.SIGHUP, signal =>
@@ -99,11 +115,16 @@ internal static class AgentProgram
         ConsulAgent.ObserveLease(app.Services, failure =>
             manager.Ready(
                 failure is null
-                    ? $"serving node {options.NodeName} at {options.HttpEndPoint}"
+                    ? $"serving node {options.NodeName} at {options.HttpEndPoints[0]}"
                     : $"no member accepts the node: {failure.ReplaceLineEndings(" ")}"
             )
         );
         await app.WaitForShutdownAsync();
+        if (ConsulAgent.FindFailure(app.Services) is { } difference)
+        {
+            throw difference;
+        }
+
         var services = app.Services.GetServices<IHostedService>().OfType<BackgroundService>();
         return services.Any(service => service.ExecuteTask is { IsFaulted: true })
             ? Lifecycle.Failure

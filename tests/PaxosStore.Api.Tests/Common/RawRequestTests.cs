@@ -87,7 +87,7 @@ public sealed class RawRequestTests : AgentTestBase
     {
         await StartAgentAsync();
 
-        Assert.Equal(await AskConsulAsync(Host.Address.Port), await AskConsulAsync(Options.HttpEndPoint.Port));
+        Assert.Equal(await AskConsulAsync(Host.Address.Port), await AskConsulAsync(Options.HttpEndPoints[0].Port));
     }
 
     [SkippableFact]
@@ -118,7 +118,7 @@ public sealed class RawRequestTests : AgentTestBase
     public async Task Only_a_browser_may_not_use_that_host_name(string headers)
     {
         await StartAgentAsync();
-        foreach (var port in (int[])[Host.Address.Port, Options.HttpEndPoint.Port])
+        foreach (var port in (int[])[Host.Address.Port, Options.HttpEndPoints[0].Port])
         {
             using var http = new RawHttp(port);
             await http.SendAsync($"GET /v1/catalog/nodes{Http11}{headers}\r\n");

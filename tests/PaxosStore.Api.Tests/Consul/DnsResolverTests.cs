@@ -15,7 +15,7 @@ public sealed class DnsResolverTests : AgentTestBase
     private static readonly int[] Sizes = [DnsProbe.ClassicUdp, 1232, DnsProbe.Tcp];
     private static readonly byte[] Address = [127, 1, 0, 1];
 
-    private IPEndPoint[] Resolvers => [Host.DnsEndPoint, Options.DnsEndPoint!];
+    private IPEndPoint[] Resolvers => [Host.DnsEndPoint, Options.DnsEndPoints[0]];
 
     [Theory]
     [InlineData("")]
@@ -105,7 +105,7 @@ public sealed class DnsResolverTests : AgentTestBase
         await StartAgentAsync(servers: servers);
 
         var replies = await Task.WhenAll(
-            Sizes.Select(size => DnsProbe.AskAsync(Options.DnsEndPoint!, "a.test", RecordType.A, size))
+            Sizes.Select(size => DnsProbe.AskAsync(Options.DnsEndPoints[0], "a.test", RecordType.A, size))
         );
 
         Assert.All(replies, reply => Assert.Single(reply.AnswerRecords));

@@ -294,12 +294,12 @@ public sealed class AgentAccessTests : AgentTestBase
         Assert.Equal("{}", (await agent.WithToken("anonymous").OkAsync("GET catalog/services")).Body);
         Assert.Equal("{}", (await Server.OkAsync("GET catalog/services")).Body);
         await agent.WithHeader("Authorization", "Basic YTpi").FailsAsync("GET catalog/services", 403, "");
-        Assert.Equal(ReturnCode.NoError, await ResolveAsync(Options.DnsEndPoint!, "web.service.consul"));
+        Assert.Equal(ReturnCode.NoError, await ResolveAsync(Options.DnsEndPoints[0], "web.service.consul"));
         Assert.Equal(ReturnCode.NxDomain, await ResolveAsync(Host.DnsEndPoint, "web.service.consul"));
 
         await Root.OkAsync($"DELETE acl/token/{token.Json["AccessorID"]}");
         await agent.FailsAsync("GET catalog/services", 403, "ACL not found");
-        Assert.Equal(ReturnCode.ServerFailure, await ResolveAsync(Options.DnsEndPoint!, "web.service.consul"));
+        Assert.Equal(ReturnCode.ServerFailure, await ResolveAsync(Options.DnsEndPoints[0], "web.service.consul"));
         Assert.Contains(Host.Warnings, line => line.Contains("--default-token-file", StringComparison.Ordinal));
     }
 
@@ -337,7 +337,7 @@ public sealed class AgentAccessTests : AgentTestBase
         var replies = new List<Task<string?>>();
         foreach (var client in (TcpClient[])[first, second])
         {
-            await client.ConnectAsync(Options.HttpEndPoint);
+            await client.ConnectAsync(Options.HttpEndPoints[0]);
             await client.GetStream().WriteAsync(head);
             await client.GetStream().WriteAsync(new byte[26_000_000]);
             replies.Add(new StreamReader(client.GetStream()).ReadLineAsync());

@@ -39,7 +39,7 @@ public sealed class AgentForwardingTests : AgentTestBase
         await browser.OkAsync("GET agent/self");
         await browser.WithHeader("Origin", "http://other.example").FailsAsync("PUT kv/a b", 403, "other sites");
         await browser.WithHeader("Host", "rebound.example").FailsAsync("GET agent/self", 421, "DNS rebinding");
-        await browser.WithHeader("Origin", $"http://{Options.HttpEndPoint}").OkAsync("PUT kv/a b");
+        await browser.WithHeader("Origin", $"http://{Options.HttpEndPoints[0]}").OkAsync("PUT kv/a b");
     }
 
     [Fact]
@@ -74,7 +74,7 @@ public sealed class AgentForwardingTests : AgentTestBase
             foreach (var name in new[] { "web.service.consul", "none.service.consul", "example.test" })
             {
                 var expected = await DnsProbe.AskAsync(Host.DnsEndPoint, name, RecordType.Srv, size);
-                var actual = await DnsProbe.AskAsync(Options.DnsEndPoint!, name, RecordType.Srv, size);
+                var actual = await DnsProbe.AskAsync(Options.DnsEndPoints[0], name, RecordType.Srv, size);
                 Assert.Equal(Describe(expected), Describe(actual));
             }
         }

@@ -91,7 +91,7 @@ public sealed class AgentHostTests : AgentTestBase
             Register + $$"""{"Name":"web","Tags":["{{new string('t', 100_000)}}"],"Checks":[{{checks}}]}"""
         );
         using var http = new HttpClient();
-        var address = asksAgent ? new Uri($"http://{Options.HttpEndPoint}") : Host.Address;
+        var address = asksAgent ? new Uri($"http://{Options.HttpEndPoints[0]}") : Host.Address;
 
         using var reply = await http.GetAsync(new Uri(address, $"/v1/{path}"));
 
@@ -125,7 +125,14 @@ public sealed class AgentHostTests : AgentTestBase
         var agent = await StartAgentAsync();
         await agent.OkAsync(Register + Web);
         var port = new IPEndPoint(IPAddress.Loopback, FreePorts.One());
-        await using var second = Build(Options with { HttpEndPoint = port, DnsEndPoint = null, DataDirectory = null });
+        await using var second = Build(
+            Options with
+            {
+                HttpEndPoints = [port],
+                DnsEndPoints = [],
+                DataDirectory = null,
+            }
+        );
         await second.StartAsync();
         var sync = second.Services.GetRequiredService<SyncLoop>();
 
@@ -140,7 +147,7 @@ public sealed class AgentHostTests : AgentTestBase
     public async Task An_agent_stays_in_sync_although_a_full_store_keeps_its_former_port()
     {
         await StartAgentAsync();
-        var options = Options with { HttpEndPoint = new IPEndPoint(IPAddress.Loopback, FreePorts.One()) };
+        var options = Options with { HttpEndPoints = [new IPEndPoint(IPAddress.Loopback, FreePorts.One())] };
         await StopAgentAsync();
         await Host.Store.ExecuteAsync(new AlarmCommand(Raise: true, MemberId: 1, AlarmKind.NoSpace), default);
         await using var moved = Build(options);
@@ -395,7 +402,7 @@ public sealed class AgentHostTests : AgentTestBase
         using var link = new FaultyLink(Host.Address);
         await (await StartAgentAsync(servers: [link.Url])).OkAsync(Register + Web);
         using var balancer = new HttpClient { Timeout = TimeSpan.FromMilliseconds(700) };
-        var health = new Uri($"http://{Options.HttpEndPoint}/v1/agent/health/service/name/web");
+        var health = new Uri($"http://{Options.HttpEndPoints[0]}/v1/agent/health/service/name/web");
 
         link.IsCut = true;
 

@@ -53,8 +53,8 @@ public abstract class AgentTestBase : IAsyncLifetime
     {
         var options = new AgentOptions("app", IPAddress.Parse("127.0.1.1"), servers ?? [Host.Address])
         {
-            HttpEndPoint = _httpEndPoint,
-            DnsEndPoint = new IPEndPoint(IPAddress.Loopback, FreePorts.One()),
+            HttpEndPoints = [_httpEndPoint],
+            DnsEndPoints = [new IPEndPoint(IPAddress.Loopback, FreePorts.One())],
             ServerDnsPort = Host.DnsEndPoint.Port,
             DataDirectory = keepsData ? Data : null,
             ConfigDirectory = Files,
@@ -63,13 +63,14 @@ public abstract class AgentTestBase : IAsyncLifetime
             DefaultToken = defaultToken,
         };
         _agent = Build(options);
+        await ConsulAgent.CheckMembersAsync(_agent.Services, CancellationToken.None);
         await _agent.StartAsync();
         if (waits)
         {
             await SyncAsync();
         }
 
-        return new ConsulClient(new Uri($"http://{options.HttpEndPoint}"));
+        return new ConsulClient(new Uri($"http://{options.HttpEndPoints[0]}"));
     }
 
     /// <summary>Completes after a whole sync of the agent.</summary>
