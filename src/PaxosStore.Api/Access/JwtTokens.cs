@@ -71,7 +71,7 @@ internal sealed class JwtTokens
         if (parts[0] != "jwt")
         {
             throw new FormatException(
-                $"'{option}' is neither 'simple' nor 'jwt,sign-method=METHOD,pub-key=FILE,priv-key=FILE,ttl=10m'"
+                "the value is neither 'simple' nor 'jwt,sign-method=METHOD,pub-key=FILE,priv-key=FILE,ttl=10m'"
             );
         }
 
@@ -84,7 +84,7 @@ internal sealed class JwtTokens
             if (name is not ("sign-method" or "pub-key" or "priv-key" or "ttl") || value.Length == 0)
             {
                 throw new FormatException(
-                    $"'{part}' is not one of sign-method=METHOD, pub-key=FILE, priv-key=FILE, ttl=TIME"
+                    $"'{name}' is not one of sign-method=METHOD, pub-key=FILE, priv-key=FILE, ttl=TIME"
                 );
             }
 

@@ -26,9 +26,11 @@ internal sealed record CommandLine(OptionValues Values, bool ShowHelp, bool Show
         var help = false;
         var all = false;
         var version = false;
+        string? previous = null;
         for (var i = 0; i < arguments.Count; i++)
         {
-            var (name, value) = SplitFlag(arguments[i]);
+            var (name, value) = SplitFlag(arguments[i], previous);
+            previous = name;
             if (HelpWords.Contains(name))
             {
                 help = true;
@@ -67,7 +69,7 @@ internal sealed record CommandLine(OptionValues Values, bool ShowHelp, bool Show
     private static bool HasValueAfter(IReadOnlyList<string> arguments, int i) =>
         i + 1 < arguments.Count && !arguments[i + 1].StartsWith("--", StringComparison.Ordinal);
 
-    private static (string Name, string? Value) SplitFlag(string argument)
+    private static (string Name, string? Value) SplitFlag(string argument, string? previous)
     {
         var name = argument switch
         {
@@ -77,12 +79,19 @@ internal sealed record CommandLine(OptionValues Values, bool ShowHelp, bool Show
         };
         if (string.IsNullOrEmpty(name))
         {
+            // It may be the rest of a password or a connection string with a blank.
+            var word = previous is null ? $"'{argument}'" : $"the word after --{previous} and its value";
+            throw new MemberStartupException($"{word} is not a flag; options are written --flag value or --flag=value");
+        }
+
+        var equals = name.AsSpan().IndexOfAny("=: ");
+        if (equals >= 0 && name[equals] != '=')
+        {
             throw new MemberStartupException(
-                $"'{argument}' is not a flag; options are written --flag value or --flag=value"
+                $"--{name[..equals]} needs = before its value, or the value as the next argument"
             );
         }
 
-        var equals = name.IndexOf('=', StringComparison.Ordinal);
         return equals < 0 ? (name, null) : (name[..equals], name[(equals + 1)..]);
     }
 }

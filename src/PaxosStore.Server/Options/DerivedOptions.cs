@@ -14,11 +14,11 @@ internal static class DerivedOptions
 {
     /// <returns>Whether the advertised peer address was detected automatically.</returns>
     /// <exception cref="MemberStartupException">An address can't be derived.</exception>
-    internal static bool Complete(OptionValues values, List<string> notices)
+    internal static bool Complete(OptionValues values, List<string> notices, bool isEtcd)
     {
         CompleteElectionTimeout(values);
         var detected = new List<DetectedAddress>();
-        var peer = PeerAddresses.Complete(values, notices, detected);
+        var peer = PeerAddresses.Complete(values, notices, detected, isEtcd);
         var peerIsDetected = detected.Count > 0;
         if (values.Has(OptionKeys.DataDir) && PaxosMember.HasMember(values.Get(OptionKeys.DataDir)))
         {

@@ -19,11 +19,9 @@ internal static partial class EnvironmentLayer
     ];
 
     /// <exception cref="MemberStartupException">A value is invalid, or a restriction would have no effect.</exception>
-    internal static OptionValues Read(IReadOnlyDictionary<string, string> environment, List<string> notices)
+    internal static OptionValues Read(IReadOnlyDictionary<string, string> environment, Notices notices)
     {
         var values = new OptionValues();
-        var unknown = new List<string>();
-        var nearMisses = new List<string>();
 
         // Sort by name so that PAXOSSTORE_ variables override ETCD_ variables.
         foreach (var (variable, text) in environment.OrderBy(pair => pair.Key, StringComparer.Ordinal))
@@ -54,20 +52,14 @@ internal static partial class EnvironmentLayer
                 var message =
                     $"environment variable {variable} has no effect; did you mean "
                     + $"{OwnPrefix}{near.Replace('-', '_').ToUpperInvariant()}?";
-                nearMisses.Add(Restrictions.All.Contains(near) ? throw new MemberStartupException(message) : message);
+                notices.Add(Restrictions.All.Contains(near) ? throw new MemberStartupException(message) : message);
             }
             else
             {
-                unknown.Add(variable);
+                notices.Ignore($"environment variable {variable}", "PaxosStore has no such option");
             }
         }
 
-        if (unknown.Count > 0)
-        {
-            notices.Add($"{FormatMessagePrefix(unknown)} no effect: PaxosStore has no such option");
-        }
-
-        notices.AddRange(nearMisses);
         return values;
     }
 

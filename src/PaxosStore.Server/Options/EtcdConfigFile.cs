@@ -14,7 +14,7 @@ internal static partial class EtcdConfigFile
     private const string SocketSection = "socket-options";
     private const string DiscoverySection = "discovery-config";
 
-    private static readonly string[] ClientKeys =
+    private static readonly string[] TlsKeys =
     [
         "cert-file",
         "key-file",
@@ -22,6 +22,8 @@ internal static partial class EtcdConfigFile
         "client-key-file",
         "client-cert-auth",
         "trusted-ca-file",
+        "ca-file",
+        "crl-file",
         "auto-tls",
     ];
 
@@ -31,32 +33,48 @@ internal static partial class EtcdConfigFile
 
     /// <summary>
     /// Returns the validated options in the file. As in etcd, keys ignore case. An unknown key is an error only if it
-    /// may restrict access.
+    /// may stand for a restriction that the file lacks otherwise.
     /// </summary>
     /// <exception cref="MemberStartupException">The text is not YAML or a value is invalid.</exception>
-    internal static OptionValues ReadValues(string text, string path, List<string> notices)
+    internal static OptionValues ReadValues(string text, string path, Notices notices)
     {
-        var values = new OptionValues();
         var entries = Entries(YamlReader.Read(text, path), path);
         RequireEtcdKeys([.. entries.Select(entry => entry.Key)], path);
+        List<Setting> settings = [];
         foreach (var (key, node) in entries)
         {
             switch (key)
             {
                 case DiscoverySection:
-                    notices.Add($"{path}, line {node.Line}: {key} has no effect: there is no discovery service");
+                    notices.Ignore($"{path}, line {node.Line}: {key}", "there is no discovery service");
                     break;
                 case ClientSection or PeerSection or SocketSection:
-                    foreach (var (inner, value) in Entries(node, path))
-                    {
-                        Add(values, GetSectionKey(key, inner), value, path, $"{key}.{inner}", notices);
-                    }
-
+                    settings.AddRange(
+                        Entries(node, path).Select(inner => new Setting(path, key, inner.Key, inner.Value))
+                    );
                     break;
                 default:
-                    Add(values, key, node, path, key, notices);
+                    settings.Add(new Setting(path, Section: "", key, node));
                     break;
             }
+        }
+
+        var values = new OptionValues();
+        foreach (var setting in settings)
+        {
+            if (
+                FindOption(setting.Section, setting.Key) is { } option
+                && Text(setting.Node, setting.Source) is { Length: > 0 } value
+            )
+            {
+                values.Read(option, ToFlagSyntax(option.Type, value), setting.Source);
+            }
+        }
+
+        // The effect of an unknown key depends on all the others, so these come last.
+        foreach (var unknown in settings.Where(setting => FindOption(setting.Section, setting.Key) is null))
+        {
+            notices.Ignore(unknown.Source, Judge(unknown, values));
         }
 
         return values;
@@ -100,36 +118,55 @@ internal static partial class EtcdConfigFile
             ),
         };
 
-    private static void Add(
-        OptionValues values,
-        string key,
-        YamlValue node,
-        string path,
-        string displayKey,
-        List<string> notices
-    )
+    private static ConfigOption? FindOption(string section, string key) =>
+        OptionTable.Find(GetSectionKey(section, key)) is { } option && option.Name != OptionKeys.ConfigFile.Name
+            ? option
+            : null;
+
+    /// <summary>Returns why an unknown key has no effect, with the key that was probably meant.</summary>
+    /// <exception cref="MemberStartupException">The key may stand for a restriction.</exception>
+    private static string Judge(Setting unknown, OptionValues values)
     {
-        var location = $"{path}, line {node.Line}";
-        if (OptionTable.Find(key) is not { } option || option.Name == OptionKeys.ConfigFile.Name)
-        {
-            var unknown = $"the unknown key {displayKey}";
-            if (SecurityWordPattern().IsMatch(displayKey) && HasValue(node))
-            {
-                throw new MemberStartupException(
-                    $"{location}: {unknown} may restrict access: correct or remove it{OptionTable.Suggestion(key)}"
-                );
-            }
+        const string Unknown = "the key is unknown";
+        var (_, section, key, node) = unknown;
+        var isTls = section is ClientSection or PeerSection;
 
-            notices.Add($"{location}: ignored {unknown}{OptionTable.Suggestion(key)}");
-            return;
+        // etcd's own sample once repeated "peer-" inside the peers' section, and many files still do.
+        var meant =
+            !isTls ? null
+            : key.StartsWith("peer-", StringComparison.Ordinal) && section == PeerSection
+                ? NameSuggestions.Find(key["peer-".Length..], TlsKeys)
+            : NameSuggestions.Find(key, TlsKeys);
+        if (meant is not null && IsInEffect(section, meant, node, values))
+        {
+            return "the section's other keys say the same";
         }
 
-        var text = Text(node, $"{location}: {displayKey}");
-        if (text.Length > 0)
-        {
-            values.Read(option, ToFlagSyntax(option.Type, text), $"{location}: {displayKey}");
-        }
+        var outside = isTls && meant is null ? OptionTable.Find(key) : null;
+        var advice =
+            meant is not null ? $"; did you mean {meant}?"
+            : outside is not null ? "; it belongs at the top level"
+            : isTls ? ""
+            : OptionTable.Suggestion(GetSectionKey(section, key));
+        var mayRestrict = outside is null
+            ? SecurityWordPattern().IsMatch($"{section}.{key}")
+            : Restrictions.All.Contains(outside.Name) && !values.Has(outside.Name);
+        return mayRestrict && HasValue(node)
+            ? throw new MemberStartupException(
+                $"{unknown.Source} is unknown, and may restrict access: correct or remove it{advice}"
+            )
+            : Unknown + advice;
     }
+
+    private static bool IsInEffect(string section, string key, YamlValue node, OptionValues values) =>
+        key == "client-cert-auth"
+            // A port with a CA demands a certificate anyway.
+            ? Find(section, key, values) is true || Find(section, "trusted-ca-file", values) is not null
+            : $"{Find(section, key, values)}" is { Length: > 0 } value
+                && value.Equals(node.Text, StringComparison.OrdinalIgnoreCase);
+
+    private static object? Find(string section, string key, OptionValues values) =>
+        values.GetValueOrDefault(GetSectionKey(section, key)).Value;
 
     private static bool HasValue(YamlValue node) =>
         (node.Items ?? node.Entries?.Values.AsEnumerable())?.Any(HasValue) ?? node.Text is not ("" or "0" or "false");
@@ -137,6 +174,7 @@ internal static partial class EtcdConfigFile
     private static string GetSectionKey(string section, string key) =>
         (section, key) switch
         {
+            ("", _) => key,
             (ClientSection, "crl-file") => "client-crl-file",
             (ClientSection, "allowed-hostname" or "allowed-hostnames") => "client-cert-allowed-hostname",
             (PeerSection, "allowed-cn" or "allowed-cns") => "peer-cert-allowed-cn",
@@ -145,7 +183,7 @@ internal static partial class EtcdConfigFile
             (SocketSection, _) => "socket-" + key,
 
             // The client's options have no prefix, so any other key could name an unrelated option.
-            _ when ClientKeys.Contains(key) || OptionTable.Find(key) is null => key,
+            _ when TlsKeys.Contains(key) || OptionTable.Find(key) is null => key,
             _ => $"{section}.{key}",
         };
 
@@ -177,4 +215,10 @@ internal static partial class EtcdConfigFile
     // etcd also reads the names of its Go fields, such as ClientTLSInfo and HostWhitelist.
     [GeneratedRegex("allow|auth|ca-?file|cert|cipher|crl|password|secur|tls|transport|trust|whitelist")]
     private static partial Regex SecurityWordPattern();
+
+    /// <summary>A key of the file. Its section is empty at the top level.</summary>
+    private sealed record Setting(string Path, string Section, string Key, YamlValue Node)
+    {
+        public string Source => $"{Path}, line {Node.Line}: {(Section.Length > 0 ? $"{Section}.{Key}" : Key)}";
+    }
 }

@@ -156,15 +156,17 @@ internal static class EtcdFlags
         {
             ErrorMessage =
                 "to create a single-member cluster from this data, stop the member and run: paxosctl offline recover "
-                + "--data-dir {data-dir}; then start the member without the flag",
+                + "--data-dir {data-dir}; then start the member without the flag. If it has no data yet, only remove "
+                + "the flag",
         },
     ];
 
-    /// <summary>Returns a warning for each specified flag that has no effect.</summary>
+    /// <summary>Notes each specified flag that has no effect.</summary>
     /// <param name="values">All given values.</param>
     /// <param name="dataDirectory">The data directory, for commands in messages.</param>
+    /// <param name="notices">The warnings of the start.</param>
     /// <exception cref="MemberStartupException">A flag is unsafe to ignore.</exception>
-    internal static IEnumerable<string> Notices(OptionValues values, string dataDirectory)
+    internal static void Check(OptionValues values, string dataDirectory, Notices notices)
     {
         foreach (var flag in All.OrderBy(flag => flag.Name, StringComparer.Ordinal))
         {
@@ -185,7 +187,7 @@ internal static class EtcdFlags
                 );
             }
 
-            yield return $"{given.Source} has no effect: {flag.Reason}";
+            notices.Ignore(given.Source, flag.Reason);
         }
     }
 

@@ -10,7 +10,7 @@ namespace PaxosStore.Server.Options;
 internal sealed record Layers(OptionValues Values, Config File)
 {
     /// <exception cref="MemberStartupException">The file can't be read or contains a mistake.</exception>
-    internal static Layers Read(OptionValues commandLine, OptionValues environment, List<string> notices)
+    internal static Layers Read(OptionValues commandLine, OptionValues environment, Notices notices)
     {
         var given = new OptionValues(environment, commandLine);
         var file = Config.Empty;

@@ -15,7 +15,7 @@ internal static class PeerAddresses
     /// <exception cref="MemberStartupException">
     /// The member can't derive an address; the operator must give it.
     /// </exception>
-    internal static Uri Complete(OptionValues values, List<string> notices, List<DetectedAddress> detected)
+    internal static Uri Complete(OptionValues values, List<string> notices, List<DetectedAddress> detected, bool isEtcd)
     {
         var name = values.Get(OptionKeys.Name);
         var members = values.Get(OptionKeys.InitialCluster);
@@ -47,7 +47,10 @@ internal static class PeerAddresses
         }
 
         values.Set(OptionKeys.AdvertisePeerUrls, [address]);
-        values.Set(OptionKeys.ListenPeerUrls, [listen ?? ListenAt(address)]);
+        values.Set(
+            OptionKeys.ListenPeerUrls,
+            [listen ?? (isEtcd ? ListenLikeEtcd(address, notices) : ListenAt(address))]
+        );
         return address;
     }
 
@@ -96,6 +99,24 @@ internal static class PeerAddresses
         }
 
         return chosen;
+    }
+
+    /// <summary>
+    /// Whatever etcd advertises, by default it listens only on localhost. A sole member's file often relies on that,
+    /// and has no TLS for peers. At the advertised address, that member would trust everybody who reaches the host.
+    /// </summary>
+    private static Uri ListenLikeEtcd(Uri address, List<string> notices)
+    {
+        var local = new UriBuilder(address) { Host = "localhost" }.Uri;
+        if (address.DnsSafeHost is not ("localhost" or "127.0.0.1"))
+        {
+            notices.Add(
+                $"as etcd does, this member listens for peers on {MemberSettings.FormatUrl(local)} only; to let others "
+                    + $"reach it at {MemberSettings.FormatUrl(address)}, set {OptionKeys.ListenPeerUrls.Flag}"
+            );
+        }
+
+        return local;
     }
 
     private static Uri ListenAt(Uri address)

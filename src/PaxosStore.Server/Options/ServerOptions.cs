@@ -57,9 +57,10 @@ internal sealed record ServerOptions
     /// <exception cref="MemberStartupException">An option is invalid.</exception>
     internal static ServerOptions Load(CommandLine commandLine, IReadOnlyDictionary<string, string> environment)
     {
-        var notices = new List<string>();
+        var notices = new Notices();
         var (values, file) = Layers.Read(commandLine.Values, EnvironmentLayer.Read(environment, notices), notices);
-        if (EtcdLauncher.IsOn(environment))
+        var isEtcd = EtcdLauncher.IsOn(environment);
+        if (isEtcd)
         {
             EtcdLauncher.Complete(values);
         }
@@ -68,15 +69,15 @@ internal sealed record ServerOptions
         var socketUrls = LocalUrls.Complete(values, notices);
         var hasPeerUrl = values.Has(OptionKeys.AdvertisePeerUrls) || values.Has(OptionKeys.InitialCluster);
         var hasListenPeerUrl = values.Has(OptionKeys.ListenPeerUrls);
-        var peerIsDetected = DerivedOptions.Complete(values, notices);
+        var peerIsDetected = DerivedOptions.Complete(values, notices, isEtcd);
         var member = MemberSettings.From(values, OpenDatabase) with
         {
             AdvertisePeerUrlIsDefault = peerIsDetected || !hasPeerUrl,
-            ListenPeerUrlIsDefault = !hasListenPeerUrl,
+            ListenPeerUrlIsDefault = !hasListenPeerUrl && !isEtcd,
             AkkaOverrides = file,
             Retention = ReadRetention(values, notices),
         };
-        notices.AddRange(EtcdFlags.Notices(values, member.DataDirectory));
+        EtcdFlags.Check(values, member.DataDirectory, notices);
         var clientTls = ClientTlsOptions.Read(values);
         var options = new ServerOptions
         {
@@ -86,10 +87,10 @@ internal sealed record ServerOptions
             ClientTls = clientTls,
             Apis = new ApiOptions(values),
             SocketUrls = socketUrls,
-            Notices = notices,
+            Notices = [],
         };
         CrossChecks.Check(options, notices);
-        return options;
+        return options with { Notices = notices.ToLines() };
     }
 
     /// <summary>

@@ -40,7 +40,11 @@ internal sealed class YamlReader(IParser parser)
             }
             catch (YamlException e)
             {
-                throw Invalid(e.Start.Line, e.Message.ReplaceLineEndings(" "));
+                // A scanner's error starts at the token before the mistake, or has no position at all.
+                throw Invalid(
+                    (e is SyntaxErrorException ? scanner.CurrentPosition : e.Start).Line,
+                    e.Message.ReplaceLineEndings(" ")
+                );
             }
             catch (InvalidOperationException) when (scanned < MaxCharacters && IsFirstInLine(scanner.CurrentPosition))
             {
@@ -136,7 +140,7 @@ internal sealed class YamlReader(IParser parser)
     private YamlValue Follow(AnchorAlias alias, int depth)
     {
         var target = _anchors.GetValueOrDefault(alias.Value)
-            ?? throw Error(alias, $"*{alias.Value} needs an anchor that ends before it");
+            ?? throw Error(alias, "a value that starts with * needs quotation marks, or an earlier anchor");
         ChargeTree(target, depth);
         return target;
 

@@ -38,7 +38,7 @@ public sealed class BadInputTests
         "--grpc-keepalive-timeout: '1m30' is invalid; expected a duration such as 100ms"
     )]
     [InlineData("--bcrypt-cost", "3", "expected a whole number from 4 to 31")]
-    [InlineData("--auth-token", "paper", "'paper' is neither 'simple' nor 'jwt,sign-method=METHOD")]
+    [InlineData("--auth-token", "paper", "the value is neither 'simple' nor 'jwt,sign-method=METHOD")]
     [InlineData("--auth-token", "jwt,sign-method=RS256", "pub-key or priv-key is missing")]
     [InlineData("--tls-min-version", "SSL3", "expected TLS1.2 or TLS1.3")]
     [InlineData(

@@ -103,6 +103,8 @@ public sealed class EtcdConfigFileTests
         ", line 2: snapshot-count: 'many' is invalid; expected a whole number"
     )]
     [InlineData("name: [x\n", ": not valid YAML: ")]
+    [InlineData("name: x\nlog-level: info\n\tcors: a\n", ", line 3: not valid YAML: ")]
+    [InlineData("name: 'x'\nsocket-options:\n\treuse-port: true\n", ", line 3: not valid YAML: ")]
     [InlineData("- name\n", ", line 1: expected keys with values, as in 'name: n1'")]
     [InlineData("name: {a: b}\n", ", line 1: name must be one value or a list")]
     [InlineData("proxy: 'on'\n", ", line 1: proxy: the v2 proxy is not supported")]
@@ -117,10 +119,13 @@ public sealed class EtcdConfigFileTests
     }
 
     [Theory]
-    [InlineData("snapshot-cuont: 7\n", "unknown key snapshot-cuont; did you mean snapshot-count?")]
+    [InlineData(
+        "snapshot-cuont: 7\n",
+        "snapshot-cuont has no effect: the key is unknown; did you mean snapshot-count?"
+    )]
     [InlineData("socket-options: {reuse-address: true, reuse-port: true}", "socket-options.reuse-port has no effect")]
     [InlineData("discovery-config: {request-timeout: 0, dial-timeout: 0}", "discovery-config has no effect")]
-    [InlineData("client-transport-security: {request-timeout: 0}", "key client-transport-security.request-timeout")]
+    [InlineData("client-transport-security: {request-timeout: 0}", "client-transport-security.request-timeout has no")]
     public void A_key_without_effect_is_a_warning(string text, string warning)
     {
         using var file = new TemporaryFile(text, ".yml");

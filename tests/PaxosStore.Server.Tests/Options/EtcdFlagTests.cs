@@ -66,9 +66,9 @@ public sealed class EtcdFlagTests
 
         Assert.Equal(
             [
-                "--enable-v2 has no effect: the v2 API is not served",
-                "--log-outputs has no effect: the log goes to standard error; redirect it from there",
-                "--max-wals has no effect: old log files and snapshots are deleted automatically",
+                "these settings have no effect: --enable-v2 (the v2 API is not served); "
+                    + "--log-outputs (the log goes to standard error; redirect it from there); "
+                    + "--max-wals (old log files and snapshots are deleted automatically)",
             ],
             options.Notices
         );
@@ -230,7 +230,10 @@ public sealed class EtcdFlagTests
         };
 
         Assert.Equal(
-            ["environment variables ETCD_ROOT, ETCD_VERSION have no effect: PaxosStore has no such option"],
+            [
+                "these settings have no effect: environment variable ETCD_ROOT, environment variable ETCD_VERSION "
+                    + "(PaxosStore has no such option)",
+            ],
             TestOptions.With(environment).Notices
         );
     }

@@ -82,6 +82,8 @@ public sealed class RestrictionTests : IDisposable
     [InlineData("client-transport-security: {cert-fil: x}", "did you mean cert-file?")]
     [InlineData("client-transport-securty: {client-cert-auth: true}", "client-transport-securty")]
     [InlineData("ClientTLSInfo: {CRLFile: revoked.crl}", "clienttlsinfo")]
+    [InlineData("client-transport-security: {cipher-suites: [a]}", "it belongs at the top level")]
+    [InlineData("peer-transport-security: {peer-cert-file: a.crt, cert-file: b.crt}", "did you mean cert-file?")]
     [InlineData("enable-grpc-gateway: false", "enable-grpc-gateway")]
     public void A_key_that_may_restrict_stops_the_start(string text, string name)
     {
@@ -89,6 +91,60 @@ public sealed class RestrictionTests : IDisposable
 
         Assert.Contains(name, TestOptions.GetError("--config-file", file.Path), StringComparison.Ordinal);
     }
+
+    [Theory]
+    [InlineData("peer-client-cert-auth: true, trusted-ca-file: ca.crt", "other keys say the same")]
+    [InlineData("peer-client-cert-auth: true, client-cert-auth: true", "other keys say the same")]
+    [InlineData("peer-cert-file: a.crt, cert-file: a.crt", "other keys say the same")]
+    [InlineData("peer-client-cert-auth: false", "did you mean client-cert-auth?")]
+    [InlineData("self-signed-cert-validity: 1", "it belongs at the top level")]
+    public void A_misplaced_key_that_changes_nothing_starts(string keys, string notice)
+    {
+        using var file = new TemporaryFile($"peer-transport-security: {{{keys}}}", ".yml");
+
+        Assert.EndsWith(notice, TestOptions.From("--config-file", file.Path).Notices[0], StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("peer-client-cert-auth", "true")]
+    [InlineData("peer-cert-file", "a.crt")]
+    [InlineData("peer-key-file", "a.key")]
+    [InlineData("peer-trusted-ca-file", "ca.crt")]
+    [InlineData("peer-auto-tls", "true")]
+    public void The_advice_for_a_misspelled_restriction_turns_it_on(string key, string value)
+    {
+        using var wrong = new TemporaryFile($"peer-transport-security: {{{key}: {value}}}", ".yml");
+        var advised = TestOptions.GetError("--config-file", wrong.Path).Split("did you mean ")[1].TrimEnd('?');
+        using var right = new TemporaryFile($"peer-transport-security: {{{advised}: {value}}}", ".yml");
+
+        Assert.Equal(value, $"{TestOptions.From("--config-file", right.Path).Get<object>(key)}", ignoreCase: true);
+    }
+
+    [Theory]
+    [InlineData("http://10.0.0.1:2380", "http://localhost:2380/")]
+    [InlineData("https://db1.test:2480", "https://localhost:2480/")]
+    public void Under_the_name_etcd_an_advertised_address_opens_no_port(string advertised, string listens)
+    {
+        Dictionary<string, string> etcd = new() { [EtcdLauncher.Variable] = "etcd" };
+        string[] flags = [$"--initial-advertise-peer-urls={advertised}", "--peer-auto-tls"];
+
+        var options = TestOptions.With(etcd, flags);
+
+        Assert.Equal((listens, false), ($"{options.Member.ListenPeerUrl}", options.Member.ListenPeerUrlIsDefault));
+        Assert.Contains(options.Notices, line => line.EndsWith("set --listen-peer-urls", StringComparison.Ordinal));
+        Assert.Equal("10.0.0.1", TestOptions.With(etcd, OpenPeers).Member.ListenPeerUrl.Host);
+    }
+
+    [Theory]
+    [InlineData("--zookeeper-super-digest", "super:5ec2e7")]
+    [InlineData("--zookeeper-super-digest:super:5ec2e7")]
+    [InlineData("--zookeeper-super-digest super:5ec2e7")]
+    [InlineData("--storage-connection", "Host=db", "Password=5ec2e7")]
+    [InlineData("--advertise-client-urls", "http://root:5ec2e7,x@10.0.0.1:2379")]
+    [InlineData("--auth-token", "jwt,sign-method=HS256,secret=5ec2e7")]
+    [InlineData("--consul", "--consul-default-token-file", "5ec2e700-0000-4000-8000-000000000000")]
+    public void An_error_shows_no_secret(params string[] arguments) =>
+        Assert.DoesNotContain("5ec2e7", TestOptions.GetError(arguments), StringComparison.Ordinal);
 
     [Fact]
     public void Keys_ignore_case_and_an_empty_one_restricts_nothing()

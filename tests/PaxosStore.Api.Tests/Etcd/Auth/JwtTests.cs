@@ -299,7 +299,7 @@ public sealed class JwtTests : IDisposable
     [InlineData("jwt,sign-method=RS256", "pub-key or priv-key is missing")]
     [InlineData("jwt,sign-method=none,priv-key=x", "sign-method: 'none' is not one of RS256")]
     [InlineData("jwt,sign-method=RS256,sign-method=RS256", "sign-method is specified twice")]
-    [InlineData("jwt,colour=red", "'colour=red' is not one of")]
+    [InlineData("jwt,colour=red", "'colour' is not one of")]
     [InlineData("jwt,sign-method=RS256,priv-key=/nowhere", "/nowhere contains no private key for RS256")]
     [InlineData("jwt,sign-method=RS256,priv-key=RS256.pub", "contains no private key")]
     [InlineData("jwt,sign-method=RS256,priv-key=RS256.key,pub-key=other.pub", "are not a key pair")]
