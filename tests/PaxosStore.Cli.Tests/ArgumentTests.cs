@@ -68,7 +68,7 @@ public sealed class ArgumentTests
     [InlineData("an empty prefix selects all keys; to delete them, add --yes", "del", "", "--prefix")]
     [InlineData("NAME must not contain a colon", "user", "add", "ann:secret")]
     [InlineData(
-        "--timeout: 'soon' is invalid; expected an integer from 1 to 86400",
+        "--timeout: 'soon' is invalid; expected whole seconds from 1 to 86400",
         "member",
         "list",
         "--timeout",

@@ -83,6 +83,7 @@ public sealed class CertificateRequirementTests : IAsyncLifetime, IDisposable
             "migrate",
             .. arguments,
             "--dry-run",
+            "--allow-differences",
             $"--cacert={_folder.At("tls/ca.crt")}",
             $"--cert={_folder.At("tls/root.crt")}",
             $"--key={_folder.At("tls/root.key")}",

@@ -70,7 +70,8 @@ public sealed class EtcdMigrationTests : IAsyncLifetime, IDisposable
         );
         _cluster.Store.QuotaBytes = 1 << 30;
 
-        var plan = (await MigrateAsync("--dry-run")).AssertSuccess().Error;
+        (await MigrateAsync()).AssertFailure(Ctl.Failure, "other answers:\n  etcd has --max-txn-ops=1000,");
+        var plan = (await MigrateAsync("--dry-run", "--allow-differences")).AssertSuccess().Error;
 
         Assert.Contains("the quota is 8", plan, StringComparison.Ordinal);
         Assert.Contains("etcd has --max-txn-ops=1000,", plan, StringComparison.Ordinal);

@@ -47,6 +47,23 @@ public sealed class MigrationRestrictionTests
 
     [SkippableFact]
     [Trait("Suite", "Long")]
+    public async Task A_setting_that_changes_Consuls_answers_stops_the_plan_until_the_members_have_it()
+    {
+        RealConsul.Require();
+        await using var consul = await RealConsul.StartAsync(hcl: "dns_config { only_passing = true }");
+        await using var lacking = await ConsulHost.StartAsync();
+        await using var having = await ConsulHost.StartAsync(options => options with { DnsOnlyPassing = true });
+
+        (await PlanAsync(lacking)).AssertFailure(Ctl.Failure, "set consul-dns-only-passing\nTo migrate all the same");
+        (await PlanAsync(lacking, "--allow-differences")).AssertSuccess();
+        (await PlanAsync(having)).AssertSuccess();
+
+        Task<Run> PlanAsync(ConsulHost host, params string[] more) =>
+            Run.Async(["migrate", "consul", $"{consul.Address}", $"{host.Address}", "--dry-run", .. more]);
+    }
+
+    [SkippableFact]
+    [Trait("Suite", "Long")]
     public async Task Consuls_ACLs_and_settings_are_kept_or_named()
     {
         RealConsul.Require();
@@ -126,6 +143,7 @@ public sealed class MigrationRestrictionTests
                 $"127.0.0.1:{real.Port}",
                 $"127.0.0.1:{host.Port}",
                 "--dry-run",
+                "--allow-differences",
                 "--user=root:secret"
             );
     }

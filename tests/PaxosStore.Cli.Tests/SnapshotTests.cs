@@ -108,7 +108,7 @@ public sealed class SnapshotTests : IAsyncLifetime, IDisposable
             return new PlainBackup(bytes);
         };
 
-        (await Run.Async(_api, "snapshot", "save", file, "--timeout=4")).AssertSuccess();
+        (await Run.Async(_api, "snapshot", "save", file, "--timeout=4s")).AssertSuccess();
     }
 
     [Fact]

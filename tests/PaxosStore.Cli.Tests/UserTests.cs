@@ -46,7 +46,7 @@ public sealed class UserTests : IAsyncLifetime
     public async Task A_password_can_come_from_a_file()
     {
         using var folder = new TemporaryFolder();
-        await File.WriteAllTextAsync(folder.At("password"), "p:w\n");
+        await File.WriteAllTextAsync(folder.At("password"), "p:w\r\nthe password of root\n");
         Dictionary<string, string> environment = new() { ["PAXOSCTL_PASSWORD_FILE"] = folder.At("password") };
 
         (await Run.WithAsync(environment, null, Run.GetEndpoints(_api), "user", "list", "--user=root")).AssertSuccess();

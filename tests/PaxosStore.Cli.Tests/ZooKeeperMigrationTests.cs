@@ -55,6 +55,27 @@ public sealed class ZooKeeperMigrationTests
         Assert.Equal("/queue/n0000000450", (await ours.DoAsync(Create("/queue/n", mode: ZkMode.Sequential))).Path);
     }
 
+    [SkippableTheory]
+    [Trait("Suite", "Long")]
+    [InlineData("true", Ctl.Failure)]
+    [InlineData("false", Ctl.Success)]
+    public async Task Only_a_ZooKeeper_with_TTL_nodes_must_show_its_files(string hasTtlNodes, int code)
+    {
+        RealZooKeeper.Require();
+        await using var real = await RealZooKeeper.StartAsync(2000, $"zookeeper.extendedTypesEnabled={hasTtlNodes}");
+        using var store = new InMemoryKvStore();
+        await using var host = await ZooKeeperHost.StartAsync(store);
+        string[] plan = ["migrate", "zookeeper", $"127.0.0.1:{real.Port}", $"127.0.0.1:{host.Port}", "--dry-run"];
+
+        var run = await Run.Async(plan);
+
+        Assert.Equal(
+            (code, code == Ctl.Failure),
+            (run.Code, run.Error.Contains("never expire", StringComparison.Ordinal))
+        );
+        (await Run.Async([.. plan, "--source-data", real.DataDirectory])).AssertSuccess();
+    }
+
     /// <summary>With a snapshot after every few writes and no logs, or with logs and only the empty snapshot.</summary>
     [SkippableTheory]
     [Trait("Suite", "Long")]
@@ -313,7 +334,15 @@ public sealed class ZooKeeperMigrationTests
     }
 
     private static Task<Run> CopyAsync(string from, string to, params string[] more) =>
-        Run.Async(["migrate", "zookeeper", "--yes", $"127.0.0.1:{from}", $"127.0.0.1:{to}", .. more]);
+        Run.Async([
+            "migrate",
+            "zookeeper",
+            "--yes",
+            "--allow-differences",
+            $"127.0.0.1:{from}",
+            $"127.0.0.1:{to}",
+            .. more,
+        ]);
 
     private static async Task<string> ShowAsync(ZkClient client, string path)
     {

@@ -40,9 +40,8 @@ internal static class KeyCommands
         Description = "The value (default: standard input, byte for byte).",
         Arity = ArgumentArity.ZeroOrOne,
     };
-    private static readonly Option<long?> TimeToLive = Symbols.Integer(
+    private static readonly Option<long?> TimeToLive = Symbols.Seconds(
         "--ttl",
-        "SECONDS",
         "Delete the key after this time.",
         min: 1,
         max: int.MaxValue

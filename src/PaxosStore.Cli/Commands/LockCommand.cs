@@ -20,9 +20,8 @@ internal static class LockCommand
         Description = "After --, the program to run and its arguments (default: hold the lock until interrupted).",
     };
     private static readonly Option<bool> NoWait = Symbols.Switch("--no-wait", "Fail if the lock is taken.");
-    private static readonly Option<long?> TimeToLive = Symbols.Integer(
+    private static readonly Option<long?> TimeToLive = Symbols.Seconds(
         "--ttl",
-        "SECONDS",
         $"How long the lock outlives a crashed holder (default {DefaultTimeToLiveSeconds}).",
         min: 2,
         max: 86_400

@@ -72,10 +72,8 @@ internal sealed class ClusterAccess(CommandContext context, bool isSource = fals
         var password = rest.FirstOrDefault() ?? context.GetVariable("PAXOSCTL_PASSWORD");
         if (password is null && context.GetVariable("PAXOSCTL_PASSWORD_FILE") is { } file)
         {
-            // A password may end with a blank, so only the blank lines behind it are dropped.
-            var text = TextFile.Read(file);
-            var end = text.TrimEnd().Length;
-            password = text[..end] + text[end..].Split('\r', '\n')[0];
+            // Only the first line counts, as when the same file sets the password on standard input.
+            password = TextFile.Read(file).Split('\r', '\n')[0];
         }
 
         if (password is null && context.Prompts.CanAsk)
@@ -150,8 +148,8 @@ internal sealed class ClusterAccess(CommandContext context, bool isSource = fals
         var url = text.Contains("://", StringComparison.Ordinal) ? text : $"{scheme}://{text}";
         return OptionValue.ParseUrl(url.TrimEnd('/'))
             ?? throw new UsageException(
-                $"{name}: '{text}' is invalid; expected addresses such as 10.0.0.1:2379,10.0.0.2:2379 or "
-                    + "https://10.0.0.1:2379"
+                $"{name}: {OptionValue.QuoteAddress(text)} is invalid; expected addresses such as "
+                    + "10.0.0.1:2379,10.0.0.2:2379 or https://10.0.0.1:2379"
             );
     }
 

@@ -57,6 +57,7 @@ internal sealed class ConsulMigration(CommandContext context, ConsulHttp consul,
                 NoAcls,
                 Overwrite,
                 AccessChange.Allow,
+                MigrationPlan.AllowDifferences,
                 Confirmation.DryRun,
                 Confirmation.Yes,
                 .. CommonOptions.Connection,
@@ -254,7 +255,7 @@ internal sealed class ConsulMigration(CommandContext context, ConsulHttp consul,
         );
         plan.Stays.Add(_withAcls ? "default_policy" : "ACLs");
         plan.Stays.Add("events, intentions and configuration entries");
-        plan.Differences.AddRange(await ConsulSettings.CompareAsync(consul, cluster, _withAcls));
+        await ConsulSettings.CompareAsync(consul, cluster, _withAcls, plan);
         return plan;
     }
 

@@ -19,15 +19,15 @@ internal static class ConsulSettings
     // The settings that change answers, as the field of /v1/agent/self and its default in Consul.
     private static readonly Setting[] Settings =
     [
-        new("KVMaxValueSize", "limits.kv_max_value_size", "524288", "set max-request-bytes"),
-        new("TxnMaxReqLen", "limits.txn_max_req_len", "524288", "set max-request-bytes"),
-        new("DNSDomain", "domain", "consul.", "set consul-domain"),
-        new("DNSRecursors", "recursors", "", "set consul-recursors"),
+        new("KVMaxValueSize", "limits.kv_max_value_size", "524288", "set max-request-bytes", IsLarger),
+        new("TxnMaxReqLen", "limits.txn_max_req_len", "524288", "set max-request-bytes", IsLarger),
+        new("DNSDomain", "domain", "consul.", "set consul-domain", (_, _) => true),
+        new("DNSRecursors", "recursors", "", "set consul-recursors", IsMissing),
         new("DNSServiceTTL", "dns_config.service_ttl", "", "set consul-dns-service-ttl, for all services"),
         new("DNSNodeTTL", "dns_config.node_ttl", "", "set consul-dns-node-ttl"),
-        new("DNSAltDomain", "alt_domain", "", NoCounterpart),
-        new("DNSOnlyPassing", "dns_config.only_passing", "", NoCounterpart),
-        new("DNSEnableTruncate", "dns_config.enable_truncate", "", NoCounterpart),
+        new("DNSAltDomain", "alt_domain", "", "only an agent serves it", IsMissing),
+        new("DNSOnlyPassing", "dns_config.only_passing", "", "set consul-dns-only-passing", IsMissing),
+        new("DNSEnableTruncate", "dns_config.enable_truncate", "", "set consul-dns-enable-truncate", IsMissing),
         new("DNSARecordLimit", "dns_config.a_record_limit", "", NoCounterpart),
         new("DNSUDPAnswerLimit", "dns_config.udp_answer_limit", "3", NoCounterpart),
         new("HTTPResponseHeaders", "http_config.response_headers", "", NoCounterpart),
@@ -37,13 +37,6 @@ internal static class ConsulSettings
         new("Watches", "watches", "", "run 'consul watch' for each"),
     ];
 
-    private static readonly (string Field, string Default, string Flag)[] AgentAddresses =
-    [
-        ("HTTPAddrs", "127.0.0.1:8500", "--http-port"),
-        ("HTTPSAddrs", "127.0.0.1:8500", "--http-port; it serves no TLS"),
-        ("DNSAddrs", "127.0.0.1:8600", "--dns-port"),
-    ];
-
     /// <summary>Returns Consul's shortest session TTL if the cluster would refuse it, or null.</summary>
     internal static async Task<string?> FindShorterSessionTtlAsync(ConsulHttp consul, ConsulHttp cluster)
     {
@@ -51,25 +44,27 @@ internal static class ConsulSettings
         return IsSessionTtlShorter(theirs, await ReadAsync(cluster)) ? MinSessionTtl.Read(theirs) : null;
     }
 
-    /// <summary>Returns one line for each setting that differs, and for each kind of caller that is affected.</summary>
-    internal static async Task<List<string>> CompareAsync(ConsulHttp consul, ConsulHttp cluster, bool withAcls)
+    /// <summary>Adds to the plan each setting that differs, and each kind of caller that is affected.</summary>
+    internal static async Task CompareAsync(ConsulHttp consul, ConsulHttp cluster, bool withAcls, MigrationPlan plan)
     {
         var theirs = await ReadAsync(consul);
         var ours = await ReadAsync(cluster);
-        List<string> lines =
-        [
-            .. from setting in IsSessionTtlShorter(theirs, ours) ? Settings : Settings.Prepend(MinSessionTtl)
-            let values = (Theirs: setting.Read(theirs), Ours: setting.Read(ours))
-            where values.Theirs != values.Ours
-            select $"{setting.Name} is {Show(values.Theirs)} in Consul and {Show(values.Ours)} here: {setting.Advice}",
-        ];
-        foreach (var (field, address, flag) in AgentAddresses)
+        var lines = plan.Differences;
+        foreach (var setting in IsSessionTtlShorter(theirs, ours) ? Settings : Settings.Prepend(MinSessionTtl))
         {
-            var used = (theirs?[field] as JsonArray ?? []).Select(url => $"{url}".Split("://")[^1]).Except([address]);
-            if (string.Join(", ", used) is { Length: > 0 } others)
+            var (source, own) = (setting.Read(theirs), setting.Read(ours));
+            if (source != own)
             {
-                lines.Add($"Consul's agent listens on {others}, and ours on {address}: see its --client and {flag}");
+                var breaks = setting.Breaks?.Invoke(source, own) == true;
+                (breaks ? plan.Breaks : lines).Add(
+                    $"{setting.Name} is {Show(source)} in Consul and {Show(own)} here: {setting.Advice}"
+                );
             }
+        }
+
+        if (theirs?["HTTPSAddrs"] is JsonArray { Count: > 0 })
+        {
+            lines.Add("Consul's agent serves HTTPS, and ours does not: its clients can use HTTP or a member");
         }
 
         if (cluster.UsesTls && !consul.UsesTls)
@@ -85,13 +80,17 @@ internal static class ConsulSettings
         lines.Add(
             $"only {consul.Authority} was asked for its settings: our agent checks each host's files at its start"
         );
-        return lines;
 
         static string Show(string value) => value.Length > 0 ? value : "not set";
     }
 
     internal static async Task<JsonNode?> ReadAsync(ConsulHttp server) =>
         (await server.FindAsync("agent/self"))?["DebugConfig"];
+
+    private static bool IsLarger(string theirs, string ours) =>
+        GoSyntax.ParseInteger(theirs) > GoSyntax.ParseInteger(ours);
+
+    private static bool IsMissing(string theirs, string ours) => theirs.Length > 0 && ours.Length == 0;
 
     private static bool IsSessionTtlShorter(JsonNode? theirs, JsonNode? ours) =>
         GoSyntax.ParseDuration(MinSessionTtl.Read(theirs)) < GoSyntax.ParseDuration(MinSessionTtl.Read(ours));
@@ -134,7 +133,14 @@ internal static class ConsulSettings
         }
     }
 
-    private sealed record Setting(string Field, string Name, string Default, string Advice)
+    // Breaks tells from Consul's value and the cluster's whether a client would fail or get a wrong answer.
+    private sealed record Setting(
+        string Field,
+        string Name,
+        string Default,
+        string Advice,
+        Func<string, string, bool>? Breaks = null
+    )
     {
         /// <summary>Returns the value in a form that is equal for all versions of Consul and for the cluster.</summary>
         public string Read(JsonNode? settings) =>

@@ -42,6 +42,7 @@ internal sealed class EtcdMigration(CommandContext context, EtcdSource etcd)
                 EtcdConfiguration.Copy,
                 EtcdRestrictions.Revocations,
                 AccessChange.Allow,
+                MigrationPlan.AllowDifferences,
                 Confirmation.DryRun,
                 Confirmation.Yes,
             ],

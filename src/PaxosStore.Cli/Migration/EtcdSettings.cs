@@ -11,12 +11,17 @@ internal static class EtcdSettings
 {
     private const string QuotaMetric = "etcd_server_quota_backend_bytes ";
     private const string Retention = "auto-compaction-retention";
+    private const string MaxRequestBytes = "max-request-bytes";
+    private const string MaxTxnOps = "max-txn-ops";
+
+    // The option has no default of its own, because each API has the one of its original.
+    private const string EtcdsMaxRequestBytes = "1572864";
 
     // A member's status shows these when they differ from their defaults.
     private static readonly string[] Compared =
     [
-        "max-request-bytes",
-        "max-txn-ops",
+        MaxRequestBytes,
+        MaxTxnOps,
         "auto-compaction-mode",
         Retention,
         "auth-token-ttl",
@@ -64,7 +69,7 @@ internal static class EtcdSettings
 
         var ours = answers.Select(answer => answer.Seen?.Own).FirstOrDefault(status => status?.State is not null);
         var metrics = await FindPageAsync(context, etcd, members[0], "/metrics") ?? "";
-        plan.Differences.AddRange(Compare(metrics, all.Find(settings => settings.IsComplete) ?? all[0], ours));
+        Compare(metrics, all.Find(settings => settings.IsComplete) ?? all[0], ours, plan);
     }
 
     /// <summary>Returns null if etcd does not serve the page at its client URL.</summary>
@@ -110,9 +115,10 @@ internal static class EtcdSettings
     /// <param name="metrics">etcd's metrics, which have its quota however it was set.</param>
     /// <param name="theirs">etcd's settings.</param>
     /// <param name="ours">The status of a member, or null.</param>
-    private static List<string> Compare(string metrics, EtcdConfiguration theirs, MemberStatus? ours)
+    /// <param name="plan">Gets the differences.</param>
+    private static void Compare(string metrics, EtcdConfiguration theirs, MemberStatus? ours, MigrationPlan plan)
     {
-        List<string> lines = [];
+        var lines = plan.Differences;
         var line = Array.Find(metrics.Split('\n'), text => text.StartsWith(QuotaMetric, StringComparison.Ordinal));
         if (
             double.TryParse(line?[QuotaMetric.Length..], CultureInfo.InvariantCulture, out var quota)
@@ -131,7 +137,10 @@ internal static class EtcdSettings
         {
             if (theirs.Find(name) is { } value && Normalize(name, value) != ours?.Options.GetValueOrDefault(name))
             {
-                lines.Add($"etcd has --{name}={value}, and the members do not: set it on them");
+                var breaks = ours is not null && IsHigherLimit(name, value, ours);
+                (breaks ? plan.Breaks : lines).Add(
+                    $"etcd has --{name}={value}, and the members do not: set it on them"
+                );
             }
         }
 
@@ -140,6 +149,11 @@ internal static class EtcdSettings
             where theirs.Find(name) is not null
             select $"etcd has --{name}: set it on the members too, unless you have"
         );
+        if (theirs.Find("enable-v2") is { } v2 && OptionValue.ParseSwitch(v2) == true)
+        {
+            lines.Add("etcd has --enable-v2, and the members serve only v3: move the clients of v2 first");
+        }
+
         if (theirs.Find(Retention) is null && ours?.Options.ContainsKey(Retention) != true)
         {
             lines.Add($"the cluster compacts history after an hour, and etcd by default never: see {Retention}");
@@ -152,9 +166,16 @@ internal static class EtcdSettings
                     + $"listen-metrics-urls: to compare them, specify a copy with {EtcdConfiguration.Copy.Name}"
             );
         }
-
-        return lines;
     }
+
+    /// <summary>Returns whether etcd takes requests that a member would refuse as too large.</summary>
+    private static bool IsHigherLimit(string name, string value, MemberStatus ours) =>
+        name is MaxRequestBytes or MaxTxnOps
+        && GoSyntax.ParseInteger(value)
+            > GoSyntax.ParseInteger(
+                ours.Options.GetValueOrDefault(name)
+                    ?? (name == MaxTxnOps ? OptionFile.Reference[name].Default : EtcdsMaxRequestBytes)
+            );
 
     /// <summary>Returns a value as a member's status would show it, which is null for the default.</summary>
     private static string? Normalize(string name, string value)

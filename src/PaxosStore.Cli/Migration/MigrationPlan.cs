@@ -1,6 +1,8 @@
+using System.CommandLine;
 using System.Text.Json.Nodes;
 using PaxosStore.Cli.Connections;
 using PaxosStore.Cli.Output;
+using PaxosStore.Cli.Parsing;
 using PaxosStore.Cli.Restores;
 using PaxosStore.Client;
 
@@ -9,14 +11,25 @@ namespace PaxosStore.Cli.Migration;
 /// <summary>What a migration reports before it changes anything.</summary>
 internal sealed class MigrationPlan
 {
+    internal static readonly Option<bool> AllowDifferences = Symbols.Switch(
+        "--allow-differences",
+        "Continue even if clients would get other answers than from the source."
+    );
+
     /// <summary>What will be migrated.</summary>
     internal List<string> Migrates { get; } = [];
 
     /// <summary>What will not be migrated, or not unchanged.</summary>
     internal List<string> Stays { get; } = [];
 
-    /// <summary>The settings and the callers for which the cluster would answer otherwise.</summary>
+    /// <summary>The settings and the callers for which the cluster may answer otherwise.</summary>
     internal List<string> Differences { get; } = [];
+
+    /// <summary>
+    /// The differences that stop the migration, each with its counterpart: the cluster would refuse a request that the
+    /// source serves, or give it another answer.
+    /// </summary>
+    internal List<string> Breaks { get; } = [];
 
     /// <summary>The source's restrictions that the cluster would not keep, each with the step that mends it.</summary>
     internal List<string> Dropped { get; } = [];
@@ -26,12 +39,14 @@ internal sealed class MigrationPlan
 
     /// <summary>Shows the plan and asks. Returns false after a dry run, whose result it has written.</summary>
     /// <exception cref="CtlException">
-    /// A restriction would be dropped without permission, or the answer is no.
+    /// A restriction would be dropped or an answer would change without permission, or the user declines.
     /// </exception>
     internal async Task<bool> ConfirmAsync(CommandContext context, string consequence)
     {
         var dropped = Dropped.Distinct().Select(line => $"  {line}").ToList();
         var isRefused = dropped.Count > 0 && !context.Get(AccessChange.Allow);
+        var isBroken = Breaks.Count > 0 && !context.Get(AllowDifferences);
+        Differences.InsertRange(0, isBroken && !isRefused ? [] : Breaks);
         var seconds = Math.Max(1, Math.Ceiling(Pause.TotalSeconds));
         string[] lines =
         [
@@ -51,6 +66,15 @@ internal sealed class MigrationPlan
                 "no changes were made, because the cluster would not keep these restrictions:\n"
                     + string.Join('\n', dropped)
                     + $"\nTo migrate without them, add {AccessChange.Allow.Name}"
+            );
+        }
+
+        if (isBroken)
+        {
+            throw new CtlException(
+                "no changes were made, because clients would get other answers:\n"
+                    + string.Concat(Breaks.Select(line => $"  {line}\n"))
+                    + $"To migrate all the same, add {AllowDifferences.Name}"
             );
         }
 

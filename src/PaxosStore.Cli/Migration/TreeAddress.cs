@@ -20,7 +20,8 @@ internal sealed record TreeAddress(Uri Server, string Root)
         var address = rest.Split('/')[0];
         var server = OptionValue.ParseUrl($"{scheme}://{address}")
             ?? throw new UsageException(
-                $"{argument.Name}: '{text}' is invalid; expected one server, such as zk1:2181/kafka"
+                $"{argument.Name}: {OptionValue.QuoteAddress(text)} is invalid; expected one server, such "
+                    + "as zk1:2181/kafka"
             );
         return new TreeAddress(server, rest[address.Length..].TrimEnd('/'));
     }

@@ -27,6 +27,9 @@ internal sealed class ZooKeeperClient(CommandContext context, Uri server) : IDis
     /// <summary>Gets the session timeout that the server has granted.</summary>
     internal TimeSpan SessionTimeout { get; private set; }
 
+    /// <summary>Gets whether the server has closed the connection.</summary>
+    internal bool WasClosed { get; private set; }
+
     /// <summary>Gets whether the client shows the certificate of the options to a TLS port.</summary>
     internal bool ShowsCertificate { get; init; } = true;
 
@@ -159,6 +162,7 @@ internal sealed class ZooKeeperClient(CommandContext context, Uri server) : IDis
                         or OperationCanceledException
             )
         {
+            WasClosed = e is EndOfStreamException;
             var reason = e switch
             {
                 OperationCanceledException => "timeout",

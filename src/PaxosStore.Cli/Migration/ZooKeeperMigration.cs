@@ -35,6 +35,7 @@ internal sealed class ZooKeeperMigration(CommandContext context, string? digest)
                 Sasl,
                 ZooKeeperSource.SourceData,
                 AccessChange.Allow,
+                MigrationPlan.AllowDifferences,
                 Confirmation.DryRun,
                 Confirmation.Yes,
                 .. CommonOptions.Connection,
@@ -69,7 +70,16 @@ internal sealed class ZooKeeperMigration(CommandContext context, string? digest)
             using var reader = await ConnectAsync(_from);
             await source.ReadAsync(reader, report);
         });
-        source.AddKinds(context);
+        if (context.Get(ZooKeeperSource.SourceData) is { } directories)
+        {
+            source.AddKinds(directories);
+        }
+        else
+        {
+            using var probe = await ConnectAsync(_from);
+            await source.ReportLostKindsAsync(probe);
+        }
+
         var temporaryAcl = new TemporaryAcl(isOpen: digest is null && context.GetSetting(CommonOptions.Cert) is null);
         using (var destination = await ConnectAsync(_to))
         {

@@ -65,17 +65,25 @@ internal sealed class ZooKeeperSource(TreeAddress address, MigrationPlan plan)
         }
     }
 
-    /// <summary>Reads the files after the tree, so that they have the creation of every znode in it.</summary>
-    public void AddKinds(CommandContext context)
+    /// <summary>
+    /// Without ZooKeeper's files, each copy is persistent. A former container then only stays behind empty. But a TTL
+    /// node may say that a worker is alive, and would say so forever.
+    /// </summary>
+    public async Task ReportLostKindsAsync(ZooKeeperClient probe)
     {
-        if (context.Get(SourceData) is not { } directories)
+        plan.Stays.Add($"the kind of containers, which become persistent; add {SourceData.Name} to keep it");
+        if (await HasTtlNodesEnabledAsync(probe))
         {
-            plan.Stays.Add(
-                $"the kind of containers and TTL nodes, which become persistent; add {SourceData.Name} to keep it"
+            plan.Breaks.Add(
+                $"{address.Server.Authority} has extendedTypesEnabled, and the copy of a TTL node would never expire: "
+                    + $"specify a copy of its dataDir and dataLogDir with {SourceData.Name}"
             );
-            return;
         }
+    }
 
+    /// <summary>Reads the files after the tree, so that they have the creation of every znode in it.</summary>
+    public void AddKinds(string directories)
+    {
         var kinds = ZnodeKinds.Read(directories.Split(','));
         foreach (var node in Nodes)
         {
@@ -96,6 +104,26 @@ internal sealed class ZooKeeperSource(TreeAddress address, MigrationPlan plan)
     public bool HasNewChild(SourceZnode node, ZnodeReply children) =>
         children.Error != ZnodeError.None
         || children.Body.Texts().Any(name => !_listed.Contains($"{node.RelativePath}/{name}"));
+
+    /// <summary>
+    /// TTL nodes are off by default, and ZooKeeper says so before it looks at the arguments of a request. These can
+    /// create nothing: the root exists, and a TTL of zero is invalid.
+    /// </summary>
+    private static async Task<bool> HasTtlNodesEnabledAsync(ZooKeeperClient probe)
+    {
+        var create = new ZnodeRequest(OpCode.CreateTtl, "/", request =>
+            request.Text("").Acl([]).Int((int)CreateMode.Ttl).Long(0)
+        );
+        try
+        {
+            return (await probe.SendAsync(create))[0].Error != ZnodeError.Unimplemented;
+        }
+        catch (CtlException) when (probe.WasClosed)
+        {
+            // That is how ClickHouse Keeper refuses a request that it does not know.
+            return false;
+        }
+    }
 
     /// <summary>Validates and records a source znode, and returns the children to read next.</summary>
     private IEnumerable<string> AddNode(string relativePath, ZnodeReply[] replies)

@@ -37,9 +37,8 @@ internal static class CommonOptions
         "Key of the client certificate (env PAXOSCTL_KEY)."
     );
 
-    internal static readonly Option<long?> Timeout = Symbols.Integer(
+    internal static readonly Option<long?> Timeout = Symbols.Seconds(
         "--timeout",
-        "SECONDS",
         $"Request timeout (default {DefaultTimeoutSeconds}).",
         min: 1,
         max: 86_400

@@ -33,6 +33,15 @@ internal static class Symbols
             CustomParser = result => ParseInteger(result, name, min, max),
         };
 
+    /// <summary>Creates an option for whole seconds, which may have a unit as in the server's options.</summary>
+    internal static Option<long?> Seconds(string name, string description, long min, long max) =>
+        new(name)
+        {
+            Description = description,
+            HelpName = "SECONDS",
+            CustomParser = result => ParseSeconds(result, name, min, max),
+        };
+
     /// <summary>Creates a mandatory argument that must not be empty.</summary>
     internal static Argument<string> Operand(string name, string description) =>
         new(name) { Description = description, CustomParser = result => ParseText(result, name) };
@@ -73,7 +82,9 @@ internal static class Symbols
         var text = result.Tokens[0].Value;
         if (OptionValue.ParseUrl(text.TrimEnd('/')) is null)
         {
-            result.AddError($"{name}: '{text}' is invalid; expected an address such as {example}");
+            result.AddError(
+                $"{name}: {OptionValue.QuoteAddress(text)} is invalid; expected an address such as {example}"
+            );
         }
 
         return text.TrimEnd('/');
@@ -115,6 +126,20 @@ internal static class Symbols
         }
 
         return (long)bytes;
+    }
+
+    private static long ParseSeconds(ArgumentResult result, string name, long min, long max)
+    {
+        var text = result.Tokens[0].Value;
+        var seconds = OptionValue.ParseDuration(text.All(char.IsAsciiDigit) ? text + "s" : text)?.TotalSeconds ?? 0;
+        if (!double.IsInteger(seconds) || seconds < min || seconds > max)
+        {
+            result.AddError(
+                $"{name}: '{text}' is invalid; expected whole seconds from {min} to {max}, such as 30, 30s or 5m"
+            );
+        }
+
+        return (long)seconds;
     }
 
     private static long ParseInteger(ArgumentResult result, string name, long min, long max)

@@ -57,7 +57,6 @@ public sealed class RealZooKeeper : IAsyncDisposable
                 "admin.enableServer=false",
                 "forceSync=no",
                 "preAllocSize=1024",
-                "extendedTypesEnabled=true",
             ]
         );
         string[] arguments =
@@ -67,6 +66,7 @@ public sealed class RealZooKeeper : IAsyncDisposable
             "-XX:TieredStopAtLevel=1",
             "-XX:-UsePerfData",
             "-Dfile.encoding=UTF-8",
+            "-Dzookeeper.extendedTypesEnabled=true",
             .. properties.Select(p => "-D" + p),
             "-cp",
             Jar,
