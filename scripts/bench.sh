@@ -26,4 +26,8 @@ case " $* " in
     export PAXOSTEST_CTL
     ;;
 esac
-exec dotnet "$repo/tests/PaxosStore.Tools/bin/Release/net10.0/PaxosStore.Tools.dll" bench "$@"
+
+# This profile creates hosts and drops their packets.
+sandbox=()
+if [[ " $* " =~ \ --profile[\ =]downing\  ]]; then sandbox=("$repo/scripts/sandbox.sh"); fi
+exec "${sandbox[@]}" dotnet "$repo/tests/PaxosStore.Tools/bin/Release/net10.0/PaxosStore.Tools.dll" bench "$@"

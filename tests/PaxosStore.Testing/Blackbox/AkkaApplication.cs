@@ -46,6 +46,23 @@ internal sealed class AkkaApplication : IAsyncDisposable
         await WaitWritingAsync(Processes.Members, Stopwatch.GetTimestamp());
     }
 
+    /// <summary>Restarts each node as a rolling deploy does. Completes as soon as the last one is up.</summary>
+    public async Task RestartInTurnAsync()
+    {
+        foreach (var (index, node) in Processes.Members.Index())
+        {
+            await node.StopAsync(MaxWait);
+            node.Start();
+            await node.WaitReadyAsync(MaxWait);
+            await Poll.UntilAsync(
+                $"{node} is up",
+                async () => await Nodes.CountReachableAsync(index) == Size,
+                MaxWait,
+                Processes.LogTails
+            );
+        }
+    }
+
     /// <summary>Returns the node on which a singleton or shard has written last.</summary>
     public MemberProcess OwnerOf(string name) =>
         Processes.Members.MaxBy(node =>

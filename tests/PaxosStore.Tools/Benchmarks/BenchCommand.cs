@@ -19,6 +19,7 @@ internal static class BenchCommand
           scripts/bench.sh --profile kubernetes --objects 5000 --rounds 1   the same steps in a minute
           scripts/bench.sh --profile growth                                 100,000 keys beside a million
           scripts/bench.sh --profile takeover                               an Akka application loses a node
+          sudo scripts/bench.sh --profile downing --loads embedded-3,all-8  it loses packets for 8 s
           scripts/bench.sh --profile embedded                               beside DotNext; has its own --help
           scripts/bench.sh --profile survey --loads etcd,consul:catalog     CPU time of less common requests
           scripts/bench.sh --against consul                                 small requests
@@ -65,15 +66,20 @@ internal static class BenchCommand
               quiet time: first with a tenth of the keys, then with all. Beside etcd only.
             survey: the CPU time of each kind of request, at a small and a large size. Its --loads are interfaces
               (etcd, http, consul, zookeeper, paxosctl, dotnet) or their parts, such as etcd:watches.
-            takeover: the node of an Akka singleton is killed, paused or cut off, beside Akka's own resolver. Its
-              --loads are separate or embedded, a colon, and kill, pause or partition, such as embedded:kill.
+            takeover: the node of an Akka singleton is killed, paused, cut off, or killed just after a rolling deploy,
+              beside Akka's own resolver. Its --loads are separate or embedded, a colon, and kill, pause, partition or
+              deploy, such as embedded:kill.
+            downing: the living Akka nodes that are downed for a passing fault, beside Akka's own resolver. It needs
+              root, and half an hour. Its --loads are separate-3, embedded-3 or embedded-5, and faults such as all-8,
+              one-4, from-15, pause-5, failover or restart.
             """,
             "local",
             "zones",
             "kubernetes",
             "growth",
             "survey",
-            "takeover"
+            "takeover",
+            "downing"
         );
         var rounds = Flags.Count("--rounds", "Runs of each system. They take turns, and start with empty data.", 3);
         var seconds = new Option<double?>("--seconds")
@@ -124,20 +130,17 @@ internal static class BenchCommand
         };
         command.SetAction(async parsed =>
         {
-            if (parsed.GetValue(profile) == "takeover")
+            switch (parsed.GetValue(profile))
             {
-                Option[] others = [.. command.Options.Except([profile, rounds, loads])];
-                return Array.Find(others, option => parsed.GetResult(option) is { Implicit: false }) is { } extra
-                    ? throw new FormatException($"the profile takeover takes no {extra.Name}")
-                    : await TakeoverBenchmark.RunAsync(parsed.GetValue(rounds)!.Value, parsed.GetValue(loads));
-            }
-
-            if (parsed.GetValue(profile) == "survey")
-            {
-                Option[] others = [.. command.Options.Except([profile, rounds, loads])];
-                return Array.Find(others, option => parsed.GetResult(option) is { Implicit: false }) is { } extra
-                    ? throw new FormatException($"the profile survey takes no {extra.Name}")
-                    : await SurveyBenchmark.RunAsync(parsed.GetValue(rounds)!.Value, parsed.GetValue(loads));
+                case "takeover":
+                    AllowOnly(rounds, loads);
+                    return await TakeoverBenchmark.RunAsync(parsed.GetValue(rounds)!.Value, parsed.GetValue(loads));
+                case "downing":
+                    AllowOnly(loads);
+                    return await DowningBenchmark.RunAsync(parsed.GetValue(loads));
+                case "survey":
+                    AllowOnly(rounds, loads);
+                    return await SurveyBenchmark.RunAsync(parsed.GetValue(rounds)!.Value, parsed.GetValue(loads));
             }
 
             using var security = parsed.GetValue(against) == "etcd" && !parsed.GetValue(plain) ? new Security() : null;
@@ -158,6 +161,15 @@ internal static class BenchCommand
                     Security = security,
                 }
             );
+
+            void AllowOnly(params Option[] allowed)
+            {
+                var others = command.Options.Except([profile, .. allowed]);
+                if (others.FirstOrDefault(option => parsed.GetResult(option) is { Implicit: false }) is { } extra)
+                {
+                    throw new FormatException($"the profile {parsed.GetValue(profile)} takes no {extra.Name}");
+                }
+            }
         });
         return command;
     }

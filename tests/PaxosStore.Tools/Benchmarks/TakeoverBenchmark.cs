@@ -11,7 +11,10 @@ internal static class TakeoverBenchmark
     private const int Shards = 12;
     private const string Resolver = "akka";
 
-    private static readonly string[] Faults = ["kill", "pause", "partition"];
+    // Both sides of such a partition keep their sessions, so the nodes wait as long as Akka's resolver would.
+    private const double AimWithLivingSides = 30;
+
+    private static readonly string[] Faults = ["kill", "pause", "partition", "deploy"];
     private static readonly string[] Stores = ["separate", "embedded"];
 
     private static readonly Setting[] Settings =
@@ -40,7 +43,8 @@ internal static class TakeoverBenchmark
                 var line = $"{row}, {setting.Title}: the singleton after {singleton:F1} s, all after {whole:F1} s";
                 await Console.Error.WriteLineAsync($"[{clock.Elapsed:mm\\:ss}] round {round}, {line}");
                 times.Add((row, setting, singleton, whole));
-                errors.AddRange(whole > setting.Aim ? [$"{line}; the aim is {setting.Aim} s"] : []);
+                var aim = row is ("separate", "partition") ? Math.Max(setting.Aim, AimWithLivingSides) : setting.Aim;
+                errors.AddRange(whole > aim ? [$"{line}; the aim is {aim} s"] : []);
             }
         }
 
@@ -75,14 +79,22 @@ internal static class TakeoverBenchmark
         await using var application = new AkkaApplication(store, setting.Flag, Shards);
         await application.StartAsync();
 
-        // The fault must hit any moment between two renewals, and between two heartbeats.
-        await Task.Delay(TimeSpan.FromSeconds(1 + (2 * Random.Shared.NextDouble())));
+        if (row.Fault == "deploy")
+        {
+            await application.RestartInTurnAsync();
+        }
+        else
+        {
+            // The fault must hit any moment between two renewals, and between two heartbeats.
+            await Task.Delay(TimeSpan.FromSeconds(1 + (2 * Random.Shared.NextDouble())));
+        }
+
         var victim = application.OwnerOf(Confirmation.Singleton);
         var nodes = application.Processes.Members;
         var since = Stopwatch.GetTimestamp();
         Action<MemberProcess> inject = row.Fault switch
         {
-            "kill" => node => node.Kill(),
+            "kill" or "deploy" => node => node.Kill(),
             "pause" => node => node.Pause(),
             _ => application.Isolate,
         };
