@@ -15,7 +15,7 @@ namespace Shop.Scenarios;
 public sealed class MajoritySpec(ITestOutputHelper output) : ApplicationSpec(output.WriteLine)
 {
     [Fact]
-    public Task Two_crashes_stop_the_writes_and_two_restarts_bring_them_back() =>
+    public Task Two_crashes_stop_the_writes_and_a_restart_brings_them_back() =>
         RunAsync(async () =>
         {
             await AwaitMembersAsync(First, Second, Third);
@@ -27,10 +27,10 @@ public sealed class MajoritySpec(ITestOutputHelper output) : ApplicationSpec(out
 
             await RunOnAsync(() => AwaitConditionAsync("its node still writes", WritesAsync), First);
             await RunOnAsync(() => TestConductor.CrashAsync(Second), First);
-            await AwaitConditionAsync("the last node downs itself", () => !NodeOf(First).IsRunning);
+            await RunOnAsync(() => AwaitConditionAsync("its writes fail", async () => !await WritesAsync()), First);
             await EnterBarrierAsync("two crashes, and no majority");
 
-            await RunOnAsync(() => TestConductor.StartAsync(Myself), First, Second);
+            await RunOnAsync(() => TestConductor.StartAsync(Second), Second);
             await RunOnAsync(() => AwaitConditionAsync("its node writes again", WritesAsync), First, Second);
         });
 

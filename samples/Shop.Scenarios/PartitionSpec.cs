@@ -6,7 +6,7 @@ namespace Shop.Scenarios;
 public sealed class PartitionSpec(ITestOutputHelper output) : ShopSpec(output)
 {
     [Fact]
-    public Task The_majority_takes_over_from_an_isolated_node_which_downs_itself() =>
+    public Task The_majority_takes_over_from_an_isolated_node_which_downs_itself_on_its_return() =>
         RunAsync(async () =>
         {
             await AwaitMembersAsync(First, Second, Third);
@@ -18,6 +18,7 @@ public sealed class PartitionSpec(ITestOutputHelper output) : ShopSpec(output)
             Assert.True(await AwaitBillingAsync(Second, Third) > oldToken);
             await EnterBarrierAsync("taken over");
 
+            await RunOnAsync(() => TestConductor.ReconnectToStoreAsync(First), First);
             await AwaitConditionAsync("first is down", () => !NodeOf(First).IsRunning);
             await RunOnAsync(() => AwaitRemovedAsync(First), Second, Third);
         });

@@ -1,8 +1,5 @@
 using System.Runtime.CompilerServices;
 using System.Text.Json;
-using Akka.Actor;
-using Akka.Cluster;
-using Akka.Configuration;
 using Akka.Discovery;
 using Akka.Hosting;
 using Akka.Persistence.Hosting;
@@ -91,9 +88,23 @@ public static class AkkaHostingExtensions
             .WithSnapshot(new PaxosSnapshotOptions(), configureSnapshots);
 
     /// <summary>
+    /// Lets the node find its cluster in the store, without seed nodes. It joins the recorded cluster, and starts a new
+    /// one only if there is none. Only nodes of that cluster get leases for singletons and shards.
+    /// </summary>
+    /// <remarks>
+    /// It includes <see cref="WithPaxosFailover"/>. To choose another time, call that method too.
+    /// </remarks>
+    public static AkkaConfigurationBuilder WithPaxosClustering(this AkkaConfigurationBuilder builder)
+    {
+        var hasFailover = builder.Configuration.Select(Failover.IsOn).GetOrElse(false);
+        SetIfNotNull(builder, $"{DowningSettings.ConfigPath}.form-cluster", true);
+        return hasFailover ? builder.WithPaxosDowning() : builder.WithPaxosFailover();
+    }
+
+    /// <summary>
     /// Moves singletons and shards away from a node that has crashed, pauses or is cut off, within seconds. It includes
     /// <see cref="WithPaxosDowning"/> and <see cref="WithPaxosHealthCheck"/>, gives all singletons and shards the
-    /// lease, and shortens the intervals of Akka.Cluster.
+    /// lease, and shortens the intervals of Akka.Cluster's gossip. The failure detector stays as it is.
     /// </summary>
     /// <param name="builder">The builder.</param>
     /// <param name="time">
@@ -122,7 +133,7 @@ public static class AkkaHostingExtensions
     /// <summary>Resolves the cluster's crashes and partitions by recording the survivors in the store.</summary>
     /// <param name="builder">The builder.</param>
     /// <param name="stableAfter">
-    /// How long a node may be unreachable before it is downed. The default is 10 seconds, the minimum 3.
+    /// How long a node may be unreachable before it is downed. The default is 23 seconds, the minimum 3.
     /// </param>
     /// <remarks>
     /// Also turns <c>akka.remote.use-passive-connections</c> off, unless the application sets it. With passive
@@ -143,7 +154,7 @@ public static class AkkaHostingExtensions
         return builder
             .AddHocon(NoPassiveConnections, HoconAddMode.Append)
             .WithPaxosStore()
-            .WithActors((system, _) => ThrowIfDowningIsReplaced(system));
+            .WithActors((system, _) => DowningSettings.ThrowIfDefeated(system.Settings));
     }
 
     /// <summary>Sets the timing of all leases that use <see cref="PaxosLeaseOption"/>.</summary>
@@ -178,17 +189,6 @@ public static class AkkaHostingExtensions
         return builder
             .WithPaxosStore()
             .WithActors((system, _) => Discovery.Get(system).LoadServiceDiscovery(PaxosDiscovery.Method));
-    }
-
-    private static void ThrowIfDowningIsReplaced(ActorSystem system)
-    {
-        if (!system.Settings.HasCluster || Cluster.Get(system).DowningProvider is not PaxosDowningProvider)
-        {
-            throw new ConfigurationException(
-                "The downing provider of PaxosStore has no effect. Call WithClustering, and remove its "
-                    + "SplitBrainResolver option and any other value of akka.cluster.downing-provider-class."
-            );
-        }
     }
 
     private static void SetIfNotNull(AkkaConfigurationBuilder builder, string path, object? value)

@@ -1,38 +1,45 @@
 using Akka.Actor;
+using Akka.Actor.Internal;
 using Akka.Cluster;
 using PaxosStore.AkkaNet.Downing;
+using PaxosStore.AkkaNet.Sessions;
 
 namespace PaxosStore.AkkaNet;
 
 /// <summary>
 /// Resolves crashes and partitions of an Akka cluster by recording the surviving nodes in the store. A node that the
-/// record excludes downs itself whenever it reads the record, and so does one that has lost a peer and the store.
+/// record excludes downs itself whenever it reads the record.
 /// </summary>
 internal sealed class PaxosDowningProvider : IDowningProvider
 {
     /// <summary>The value for <c>akka.cluster.downing-provider-class</c>.</summary>
     public const string ClassName = "PaxosStore.AkkaNet.PaxosDowningProvider, PaxosStore.Akka";
 
-    private const string MarginPath = "akka.cluster.down-removal-margin";
+    private readonly DowningSettings _settings;
+    private readonly LeasedWork _work;
 
     /// <summary>Akka's <see cref="Cluster"/> calls this constructor.</summary>
     public PaxosDowningProvider(ActorSystem system, Cluster cluster)
     {
         // The extension adds the default settings if they are missing.
         var extension = PaxosStoreExtension.Get(system);
-        var config = system.Settings.Config;
-        var settings = DowningSettings.From(config);
-        DowningActorProps = Props.Create<DowningActor>(cluster, extension, settings).WithDeploy(Deploy.Local);
-        var defaultMargin = settings.IsLeased ? TimeSpan.Zero : DowningSettings.Margin;
-        var isMarginOff = config.GetString(MarginPath) is "off" or "false" or "no";
-        DownRemovalMargin = isMarginOff ? defaultMargin : config.GetTimeSpan(MarginPath);
+        _settings = DowningSettings.From(system.Settings.Config);
+        _work = extension.Work;
+        extension.Sessions.Roster = new RosterStore(extension.Client, extension.ClusterPrefix(system.Name));
+        DowningActorProps = Props.Create<DowningActor>(cluster, extension, _settings).WithDeploy(Deploy.Local);
     }
 
-    /// <summary>
-    /// How long singletons and shards wait after a removal: <c>akka.cluster.down-removal-margin</c>. The default is
-    /// five seconds, or none if the leases keep them apart.
-    /// </summary>
-    public TimeSpan DownRemovalMargin { get; }
+    /// <summary>How long singletons and shards wait after a removal. Those that have a lease need no margin.</summary>
+    /// <remarks>
+    /// Each singleton manager and shard coordinator asks in its constructor, so the current actor tells which work is
+    /// meant. <c>ClusterSingletonManagerSettings.Create</c> asks from outside, and the answer 0 makes its manager ask
+    /// again.
+    /// </remarks>
+    public TimeSpan DownRemovalMargin =>
+        _settings is { TrustsLeases: true, OwnMargin: null }
+        && !(InternalCurrentActorCellKeeper.Current?.Props is { } asker && _work.LacksLease(asker))
+            ? TimeSpan.Zero
+            : _settings.Margin;
 
     /// <inheritdoc/>
     public Props DowningActorProps { get; }

@@ -6,6 +6,7 @@ using Akka.DependencyInjection;
 using Akka.Streams.Dsl;
 using Microsoft.Extensions.Logging;
 using PaxosStore.AkkaNet.Actors;
+using PaxosStore.AkkaNet.Downing;
 using PaxosStore.AkkaNet.Persistence;
 using PaxosStore.AkkaNet.Sessions;
 using PaxosStore.Client;
@@ -30,6 +31,11 @@ public sealed class PaxosStoreExtension : IExtension
         }
 
         var config = system.Settings.Config.GetConfig("akka.paxos-store");
+        if (config.GetBoolean("downing.trust-leases") || config.GetBoolean("downing.form-cluster"))
+        {
+            DowningSettings.ThrowIfDefeated(system.Settings);
+        }
+
         _keyPrefix = config.GetString("key-prefix");
         (Client, var ownClient) = ResolveClient(system, config);
         Status = new NodeStatus(system.Name);
@@ -69,6 +75,7 @@ public sealed class PaxosStoreExtension : IExtension
         Failover
             .CreateConfig(time)
             .WithFallback(AkkaHostingExtensions.NoPassiveConnections)
+            .WithFallback($"akka.extensions = [\"{PaxosStoreExtensionProvider.ClassName}\"]")
             .WithFallback(DefaultConfig);
 
     /// <summary>Gets the extension, and starts it on first use.</summary>
@@ -141,6 +148,8 @@ public sealed class PaxosStoreExtension : IExtension
 /// </summary>
 internal sealed class PaxosStoreExtensionProvider : ExtensionIdProvider<PaxosStoreExtension>
 {
+    public const string ClassName = "PaxosStore.AkkaNet.PaxosStoreExtensionProvider, PaxosStore.Akka";
+
     /// <inheritdoc/>
     public override PaxosStoreExtension CreateExtension(ExtendedActorSystem system) => new(system);
 }

@@ -6,8 +6,8 @@ namespace PaxosStore.AkkaNet.Downing;
 /// <param name="Node">The node that answers.</param>
 /// <param name="Sequence">A number that changes with each repetition, and so shows that the node is alive.</param>
 /// <param name="Reached">The nodes that it can reach.</param>
-/// <param name="Suspected">The nodes that it has not reached for less than <c>stable-after</c>.</param>
-/// <param name="Lost">The nodes that it has not reached for longer.</param>
+/// <param name="Suspected">The nodes that it can't reach, but still waits for.</param>
+/// <param name="Lost">The nodes for which it has waited long enough.</param>
 internal sealed record Answer(
     string Node,
     long Sequence,
@@ -16,6 +16,9 @@ internal sealed record Answer(
     ImmutableArray<string> Lost
 )
 {
+    /// <summary>Whether the node embeds a voter of the store.</summary>
+    public bool IsVoter { get; init; }
+
     /// <summary>All nodes that this answer names, including its sender.</summary>
     public IEnumerable<string> Nodes() => [Node, .. Reached, .. Suspected, .. Lost];
 }

@@ -1,7 +1,8 @@
 namespace PaxosStore.AkkaNet.Downing;
 
 /// <summary>
-/// What one node can conclude from the store about who has stopped. Two rules keep a loser and its successor apart:
+/// What one node can conclude from the store about who has stopped. Two rules keep a loser and its successor apart,
+/// where leases don't:
 /// <list type="number">
 /// <item>A node that has lost a peer and the store downs itself, because the others may have excluded it.</item>
 /// <item>The others down an excluded node only when it has read that, or the first rule has applied to it.</item>
@@ -14,71 +15,122 @@ internal sealed class Evidence(string self, DowningSettings settings)
     // It is no setting, since all nodes must agree on it.
     private static readonly TimeSpan MaxSilence = TimeSpan.FromSeconds(10);
 
-    // The others do not wait for a node without a session, so that node must stop within their margin. It can't simply
-    // stop at once: a full store gives nobody a session, and one crash would then end all nodes.
-    private static readonly TimeSpan MaxSilenceWithoutSession = TimeSpan.FromSeconds(3);
-
-    // The nodes whose sessions this node has seen during its own present session.
-    private readonly HashSet<string> _seen = [];
-    private readonly HashSet<string> _leased = [];
+    private readonly Dictionary<string, TimeSpan> _expiredAt = [];
+    private readonly Dictionary<string, string> _labels = [];
     private readonly Dictionary<string, TimeSpan> _excludedAt = [];
     private readonly Dictionary<string, TimeSpan> _stoppingSince = [];
     private Reading? _last;
 
-    private long? OwnSession => _last?.Sessions.TryGetValue(self, out var own) == true ? own.Id : null;
+    /// <summary>When the last read ended.</summary>
+    public TimeSpan ReadAt { get; private set; }
+
+    /// <summary>When this node got the store back after its last outage, or null if it has seen none.</summary>
+    public TimeSpan? StoreReturnedAt { get; private set; }
+
+    /// <summary>This node's session in the last read.</summary>
+    public SessionEntry? Own => _last?.Sessions.TryGetValue(self, out var own) == true ? own : null;
+
+    private long? OwnSession => Own?.Id;
 
     /// <summary>Takes a read of the store, and forgets all about the nodes that are not among those given.</summary>
     public void Observe(TimeSpan now, Reading reading, IReadOnlySet<string> nodes)
     {
+        var previous = _last;
         var previousSession = OwnSession;
         _last = reading;
 
-        // An outage or a restore of the store ends all sessions, and that says nothing about their nodes. Otherwise the
-        // first node that gets a new session would exclude the larger side of a partition.
-        if (OwnSession is null || OwnSession != previousSession)
+        // Whatever has ended this node's session, such as a new store, may have ended the others too.
+        var hasLostSession = previousSession is not null && OwnSession != previousSession;
+        if (hasLostSession || (previous is not null && now - ReadAt > DowningSettings.MaxElection))
         {
-            _seen.Clear();
+            StoreReturnedAt = now;
+            _expiredAt.Clear();
         }
 
-        _seen.UnionWith(reading.Sessions.Keys);
-        _seen.IntersectWith(nodes);
-        _leased.UnionWith(reading.Sessions.Where(session => session.Value.IsLeased).Select(session => session.Key));
-        _leased.IntersectWith(nodes);
-        var excluded = reading.Roster.Downed.Where(nodes.Contains).ToArray();
-        foreach (var node in _excludedAt.Keys.Except(excluded).ToArray())
+        ReadAt = now;
+
+        // After an outage, the sessions of living nodes expire while TCP still backs off. The first node that is back
+        // would exclude all others.
+        if (OwnSession is not null && !(now - StoreReturnedAt < DowningSettings.Recovery))
         {
-            _excludedAt.Remove(node);
-            _stoppingSince.Remove(node);
+            foreach (var node in previous?.Sessions.Keys ?? [])
+            {
+                _expiredAt.TryAdd(node, now);
+            }
         }
 
-        Array.ForEach(excluded, node => _excludedAt.TryAdd(node, now));
+        foreach (var (node, session) in reading.Sessions)
+        {
+            _expiredAt.Remove(node);
+            _labels[node] = session.Label;
+        }
+
+        var excluded = reading.Roster.Downed.Where(nodes.Contains).ToHashSet();
+        foreach (var node in excluded)
+        {
+            _excludedAt.TryAdd(node, now);
+        }
+
+        KeepOnly(_expiredAt, nodes);
+        KeepOnly(_labels, nodes);
+        KeepOnly(_excludedAt, excluded);
+        KeepOnly(_stoppingSince, excluded);
     }
 
     public bool HasSession(string node) => _last?.Sessions.ContainsKey(node) == true;
 
-    /// <summary>Whether a node had a session that has ended. A node that never had one may be healthy.</summary>
-    public bool HasSessionEnded(string node) => _seen.Contains(node) && !HasSession(node);
+    /// <summary>Whether the store has let a node's session expire while that node was silent here too.</summary>
+    /// <remarks>
+    /// A node whose heartbeats went on after the expiry has only lost the store, or can't get a session from a full
+    /// one. Its next short silence must not cost it its life.
+    /// </remarks>
+    public bool HasExpired(string node, TimeSpan? unreachableSince) =>
+        _expiredAt.TryGetValue(node, out var expiredAt) && unreachableSince <= expiredAt + settings.Detection;
 
     /// <summary>Whether this node may have missed a decision on which the others act already.</summary>
     /// <param name="now">The node's clock.</param>
     /// <param name="session">The session that the node holds, if any.</param>
     public bool LacksStore(TimeSpan now, long? session)
     {
-        // Leased work stops with the session, so such a node needs no haste either.
-        var isWaitedFor = settings.IsLeased || (session is not null && session == OwnSession);
-        return _last is null || now - _last.SentAt >= (isWaitedFor ? MaxSilence : MaxSilenceWithoutSession);
+        // The others do not wait for a node without a session, so that node must stop within their margin. It can't
+        // simply stop at once: a full store gives nobody a session, and one crash would then end all nodes.
+        var isWaitedFor = session is not null && session == OwnSession;
+        return _last is null || now - _last.SentAt >= (isWaitedFor ? MaxSilence : DowningSettings.Notice);
     }
 
     /// <summary>Whether an excluded node has stopped, or will have before Akka starts its actors elsewhere.</summary>
-    public bool MayDown(TimeSpan now, string node)
+    /// <param name="now">This node's clock.</param>
+    /// <param name="node">The excluded node.</param>
+    /// <param name="unreachableSince">Null if this node still reaches it.</param>
+    /// <param name="own">The work of this node.</param>
+    public bool MayDown(TimeSpan now, string node, TimeSpan? unreachableSince, Work own)
     {
         if (!_excludedAt.TryGetValue(node, out var excludedAt) || (HasSession(node) && now - excludedAt < MaxSilence))
         {
             return false;
         }
 
-        // With leases, Akka takes over without a margin. But during a rolling update, the loser may not have leases.
         _stoppingSince.TryAdd(node, now);
-        return !settings.IsLeased || _leased.Contains(node) || now - _stoppingSince[node] >= DowningSettings.Margin;
+        var label = _labels.GetValueOrDefault(node);
+        if (label == Work.Leased)
+        {
+            return true;
+        }
+
+        // The margin applies only where the successor lacks a lease too. During a deploy that adds one, or changes the
+        // times, the successor may start at once, so the survivors do all the waiting before they down the node.
+        var isUniform = label == own.Label && _labels.Values.All(other => other == label);
+        var margin = isUniform ? own.Margin : TimeSpan.Zero;
+        var cutOffAfter = isUniform ? settings.CutOffAfter : settings.PatientStableAfter;
+        return now - unreachableSince >= DowningSettings.DownAfter(cutOffAfter, margin)
+            && now - _stoppingSince[node] >= DowningSettings.DownAfter(cutOffAfter: TimeSpan.Zero, margin);
+    }
+
+    private static void KeepOnly<T>(Dictionary<string, T> table, IReadOnlySet<string> nodes)
+    {
+        foreach (var node in table.Keys.Where(node => !nodes.Contains(node)))
+        {
+            table.Remove(node);
+        }
     }
 }

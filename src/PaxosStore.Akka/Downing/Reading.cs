@@ -10,9 +10,17 @@ internal sealed record Reading(
     Roster Roster,
     IReadOnlyList<Answer> Answers,
     IReadOnlyDictionary<string, SessionEntry> Sessions
-);
+)
+{
+    /// <summary>Whether the reader embeds a voter of the store. Only a roll call asks.</summary>
+    public bool IsVoter { get; init; }
+}
 
 /// <summary>What the store says about the session of one node.</summary>
 /// <param name="Id">The session's lease.</param>
-/// <param name="IsLeased">The node's <see cref="DowningSettings.IsLeased"/>.</param>
-internal readonly record struct SessionEntry(long Id, bool IsLeased);
+/// <param name="Label">The node's <see cref="Work.Label"/>; empty until the node is admitted.</param>
+internal readonly record struct SessionEntry(long Id, string Label)
+{
+    /// <summary>Whether the node may take the leases of singletons and shards with this session.</summary>
+    public bool IsAdmitted => Label.Length > 0;
+}

@@ -38,23 +38,31 @@ internal sealed class RollCall
         FindConflicts();
     }
 
-    /// <summary>Keeps the largest side whose nodes all reach each other, and downs the other nodes.</summary>
+    /// <summary>
+    /// Keeps one side whose nodes all reach each other, and downs the other nodes. That is the largest side, unless
+    /// only a smaller one has a majority of the store's voters: those stop with their nodes, and the store with them.
+    /// </summary>
     /// <param name="roster">The current roster.</param>
     /// <param name="answers">The answers of the nodes that are alive and have the store, the caller's first.</param>
+    /// <param name="hasSession">Whether a node has a session, and so will answer or lose that session soon.</param>
     /// <param name="isOverdue">Whether the time for answers has run out.</param>
     /// <returns>The next roster, or null if it is worth waiting for more answers.</returns>
-    public static Roster? Decide(Roster roster, IReadOnlyList<Answer> answers, bool isOverdue) =>
-        new RollCall(roster, answers).Decide(isOverdue);
+    public static Roster? Decide(
+        Roster roster,
+        IReadOnlyList<Answer> answers,
+        Func<string, bool> hasSession,
+        bool isOverdue
+    ) => new RollCall(roster, answers).Decide(hasSession, isOverdue);
 
     private static HashSet<string> NodesOf(IEnumerable<Answer> answers) =>
         [.. answers.SelectMany(answer => answer.Nodes())];
 
-    private Roster? Decide(bool isOverdue)
+    private Roster? Decide(Func<string, bool> hasSession, bool isOverdue)
     {
-        var survivors = _answers.Select(SideOf).MaxBy(side => side.Count)!;
+        var survivors = ChooseSide();
         var rivals = _strangers.Where(answer => survivors.Overlaps(answer.Lost)).Select(answer => answer.Node);
         var decided = _conflicts.Keys.Concat(rivals).ToHashSet();
-        if (!isOverdue && !(decided.Contains(_caller) && IsCertain(survivors)))
+        if (!isOverdue && !(decided.Contains(_caller) && IsCertain(survivors, hasSession)))
         {
             return null;
         }
@@ -84,12 +92,26 @@ internal sealed class RollCall
         }
     }
 
+    private HashSet<string> ChooseSide()
+    {
+        var byConflicts = _answers.OrderBy(answer => _conflicts[answer.Node].Count).ToArray();
+        var voters = Array.FindAll(byConflicts, answer => answer.IsVoter);
+        Answer[][] orders = [byConflicts, [.. voters, .. byConflicts.Except(voters)]];
+        return _answers.SelectMany(_ => orders, SideOf).MaxBy(Rank)!;
+
+        (bool KeepsStore, int Nodes, int Voters) Rank(HashSet<string> side)
+        {
+            var kept = voters.Count(voter => side.Contains(voter.Node));
+            return (kept > voters.Length / 2, side.Count, kept);
+        }
+    }
+
     // Returns a set of nodes that includes the given one and has no conflicts. Finding the largest such set is NP-hard,
     // but this greedy search is exact if the network has split into separate sides.
-    private HashSet<string> SideOf(Answer first)
+    private HashSet<string> SideOf(Answer first, Answer[] order)
     {
         var side = new List<Answer> { first };
-        foreach (var answer in _answers.OrderBy(answer => _conflicts[answer.Node].Count))
+        foreach (var answer in order)
         {
             if (answer.Node != first.Node && Fits(answer.Node))
             {
@@ -105,11 +127,12 @@ internal sealed class RollCall
     }
 
     // Whether no further answer can produce a better side.
-    private bool IsCertain(HashSet<string> survivors)
+    private bool IsCertain(HashSet<string> survivors, Func<string, bool> hasSession)
     {
         var silent = _conflicts.Keys.Except(_answers.Select(answer => answer.Node)).ToHashSet();
         return (_hasSurvivorAnswered || _roster.Survivors.IsEmpty)
             && silent.Count < survivors.Count
+            && !silent.Any(hasSession)
             && _answers.All(answer => answer.Suspected.IsEmpty && !silent.Overlaps(answer.Reached));
     }
 }

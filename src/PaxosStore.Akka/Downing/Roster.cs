@@ -26,6 +26,9 @@ internal sealed record Roster
     /// <summary>The node that runs a roll call, or null if there is none.</summary>
     public string? Caller { get; init; }
 
+    /// <summary>The last decision that excluded a node which had not left by itself. Only operators read it.</summary>
+    public Exclusion? LastDowning { get; init; }
+
     /// <summary>The roster of a cluster that the store does not know.</summary>
     public static Roster Empty { get; } =
         new()
@@ -53,6 +56,28 @@ internal sealed record Roster
             Survivors = [.. survivors.Order(StringComparer.Ordinal)],
             Downed = [.. Downed.Skip(dropped), .. downed.Order(StringComparer.Ordinal)],
             Forgotten = Forgotten + dropped,
+            LastDowning = LastDowning,
         };
     }
+
+    public Roster Without(IReadOnlyCollection<string> nodes) => CloseRollCall(Survivors.Except(nodes), nodes);
+
+    /// <summary>Notes why this roster excludes the nodes that its predecessor did not, if there are any.</summary>
+    public Roster Explain(Roster previous, string reason, string decidedBy) =>
+        Downed.RemoveRange(previous.Downed) is [_, ..] nodes
+            ? this with
+            {
+                LastDowning = new(nodes, reason, decidedBy),
+            }
+            : this;
+}
+
+/// <summary>Why nodes were excluded.</summary>
+/// <param name="Nodes">The nodes.</param>
+/// <param name="Reason">The evidence.</param>
+/// <param name="DecidedBy">The node that recorded it.</param>
+internal sealed record Exclusion(ImmutableArray<string> Nodes, string Reason, string DecidedBy)
+{
+    /// <summary>The wall clock of that node, which <see cref="RosterStore"/> adds.</summary>
+    public DateTimeOffset? At { get; init; }
 }

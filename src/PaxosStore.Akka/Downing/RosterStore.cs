@@ -28,7 +28,7 @@ internal sealed class RosterStore(IPaxosStoreClient client, string prefix)
         var sessions = ranges[1]
             .Entries.ToDictionary(
                 entry => entry.Key.ToString()[_sessionPrefix.Length..],
-                entry => new SessionEntry(entry.LeaseId, entry.Value == SessionKeys.Leased)
+                entry => new SessionEntry(entry.LeaseId, entry.Value.ToString())
             );
         if (ranges[0].Entries is not [var stored])
         {
@@ -38,34 +38,72 @@ internal sealed class RosterStore(IPaxosStoreClient client, string prefix)
         // The condition compares the value and not the revision. After a restore, a different roster could have the
         // same revision, and a decision based on the old roster would overwrite it.
         var answers = (withAnswers ? ranges[2].Entries : []).Select(entry => Parse(entry, DowningJson.Default.Answer));
-        var reading = new Reading(now, Parse(stored, DowningJson.Default.Roster), [.. answers], sessions);
+        var roster = Parse(stored, DowningJson.Default.Roster);
+        var isVoter = roster.Caller is not null && await IsVoterAsync(cancellationToken).ConfigureAwait(false);
+        var reading = new Reading(now, roster, [.. answers], sessions) { IsVoter = isVoter };
         return (reading, Condition.Value(Key, stored.Value));
     }
 
-    /// <summary>Carries out the write of a plan. Returns false if it has none, or if the roster has changed.</summary>
+    /// <summary>Carries out the write of a plan. Returns false if it has none, or if its premise has changed.</summary>
     public async Task<bool> TryWriteAsync(Condition isUnchanged, Plan plan, CancellationToken cancellationToken)
     {
-        Operation[] operations = plan switch
+        var write = plan switch
         {
-            { Roster: { } roster } =>
-            [
-                Operation.Put(Key, Bytes.Json(roster, DowningJson.Default.Roster)),
-                Operation.Delete(KeyRange.Prefix(_answerPrefix)),
-            ],
-            { Answer: { } answer } =>
-            [
-                Operation.Put(_answerPrefix + answer.Node, Bytes.Json(answer, DowningJson.Default.Answer)),
-            ],
-            _ => [],
+            { Admission: { } admission } => Admit(isUnchanged, admission),
+            { Roster: { } roster } => Transaction
+                .If(isUnchanged)
+                .Then(
+                    Operation.Put(Key, Bytes.Json(Dated(roster), DowningJson.Default.Roster)),
+                    Operation.Delete(KeyRange.Prefix(_answerPrefix))
+                ),
+            { Answer: { } answer } => Transaction
+                .If(isUnchanged)
+                .Then(Operation.Put(_answerPrefix + answer.Node, Bytes.Json(answer, DowningJson.Default.Answer))),
+            _ => null,
         };
-        if (operations.Length == 0)
-        {
-            return false;
-        }
-
-        var write = Transaction.If(isUnchanged).Then(operations);
-        return (await client.CommitAsync(write, cancellationToken).ConfigureAwait(false)).Succeeded;
+        return write is not null
+            && (await client.CommitAsync(write, cancellationToken).ConfigureAwait(false)).Succeeded;
     }
+
+    /// <summary>Takes a node out of the roster, so that a start after the stop of all nodes waits for nobody.</summary>
+    public async Task LeaveAsync(string node, CancellationToken cancellationToken)
+    {
+        var hasLeft = false;
+        while (!hasLeft)
+        {
+            var (reading, isUnchanged) = await ReadAsync(default, withAnswers: false, cancellationToken)
+                .ConfigureAwait(false);
+            var plan = new Plan { Roster = reading.Roster.Without([node]) };
+            hasLeft =
+                !reading.Roster.Survivors.Contains(node)
+                || await TryWriteAsync(isUnchanged, plan, cancellationToken).ConfigureAwait(false);
+        }
+    }
+
+    private static Roster Dated(Roster roster) =>
+        roster.LastDowning is { At: null } last
+            ? roster with
+            {
+                LastDowning = last with { At = DateTimeOffset.UtcNow },
+            }
+            : roster;
+
+    private Transaction Admit(Condition isUnchanged, Admission admission)
+    {
+        var (node, session, sponsor) = admission;
+
+        // A condition on the values of a range holds only if it does for each key.
+        var isSponsored = sponsor is null
+            ? Condition.Value(KeyRange.Prefix(_sessionPrefix), "")
+            : Condition.Value(_sessionPrefix + sponsor, "", CompareOperator.NotEqual);
+        return Transaction
+            .If(isUnchanged, isSponsored, Condition.LeaseId(_sessionPrefix + node, session.Id))
+            .Then(Operation.Put(_sessionPrefix + node, session.Label, session.Id));
+    }
+
+    private async Task<bool> IsVoterAsync(CancellationToken cancellationToken) =>
+        client is PaxosStoreClient { IsEmbedded: true } member
+        && (await member.Maintenance.GetStatusAsync(cancellationToken).ConfigureAwait(false)).IsVoting;
 
     private static T Parse<T>(Entry entry, JsonTypeInfo<T> type)
     {

@@ -151,7 +151,7 @@ internal sealed class LeaseContender(LeaseSettings settings, ActorSystem system)
     private LeaseTimeoutException TimedOut(string verb, Exception cause) =>
         new(
             $"Could not {verb} the lease '{settings.LeaseName}' within lease-operation-timeout. Check that the store "
-                + "is reachable and has a quorum.",
+                + "is reachable and has a quorum, and that no second cluster with this name holds leases.",
             cause
         );
 
@@ -171,6 +171,11 @@ internal sealed class LeaseContender(LeaseSettings settings, ActorSystem system)
             try
             {
                 var session = await sessions.OpenAsync().WaitAsync(timeout).ConfigureAwait(false);
+                if (Holder is not null && !await Store.Sessions.WaitForAdmissionAsync(timeout).ConfigureAwait(false))
+                {
+                    continue;
+                }
+
                 var (claim, owner) = await session
                     .Keys.TryClaimAsync(settings, Holder?.Scope, timeout)
                     .ConfigureAwait(false);

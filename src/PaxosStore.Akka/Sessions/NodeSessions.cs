@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using Akka;
 using Akka.Actor;
+using PaxosStore.AkkaNet.Downing;
 using PaxosStore.Client;
 
 namespace PaxosStore.AkkaNet.Sessions;
@@ -51,12 +52,32 @@ internal sealed class NodeSessions
     /// <summary>Keeps the session by which the other nodes judge this one.</summary>
     public SessionKeeper OfNode { get; }
 
+    /// <summary>The record of the node's cluster, if the node runs our downing provider.</summary>
+    public RosterStore? Roster { get; set; }
+
     public IEnumerable<SessionKeeper> All => _keepers.Values;
 
     public int LeaseCount => All.Sum(keeper => keeper.Held?.Keys.Count ?? 0);
 
     public SessionKeeper With(TimeSpan timeToLive) =>
         _keepers.GetOrAdd(timeToLive, time => new SessionKeeper(_context, time, $"/{time.TotalMilliseconds:F0}ms"));
+
+    /// <summary>Waits until singletons and shards may take leases. Returns false if the session ends first.</summary>
+    public async Task<bool> WaitForAdmissionAsync(CancellationToken cancellationToken)
+    {
+        if (Roster is null)
+        {
+            return true;
+        }
+
+        var session = await OfNode.OpenAsync().WaitAsync(cancellationToken).ConfigureAwait(false);
+        await session
+            .Admitted.Task.WaitAsync(session.Lease.Ended)
+            .WaitAsync(cancellationToken)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        cancellationToken.ThrowIfCancellationRequested();
+        return session.Lease.IsHeld;
+    }
 
     /// <summary>Returns false if the store fails or is slow, which must not hold up a shutdown.</summary>
     private static async Task<bool> TryAsync(Func<CancellationToken, Task> request)
@@ -67,7 +88,13 @@ internal sealed class NodeSessions
             await request(timeout.Token).ConfigureAwait(false);
             return true;
         }
-        catch (Exception e) when (e is PaxosStoreException or OperationCanceledException or ObjectDisposedException)
+        catch (Exception e)
+            when (e
+                    is PaxosStoreException
+                        or OperationCanceledException
+                        or ObjectDisposedException
+                        or InvalidDataException
+            )
         {
             return false;
         }
@@ -120,6 +147,10 @@ internal sealed class NodeSessions
         using var limit = new CancellationTokenSource(linger);
         var count = new RangeOperation(KeyRange.Prefix(_context.Keys.StoppingPrefix)) { CountOnly = true };
         var isAlone = !_isStopAnnounced;
+
+        // A full store refuses this write, but must still get the revocation.
+        await TryAsync(timeout => Roster?.LeaveAsync(_context.Keys.Node, timeout) ?? Task.CompletedTask)
+            .ConfigureAwait(false);
         var hasStore = await TryAsync(RevokeAsync).ConfigureAwait(false);
         while (hasStore && !isAlone && !limit.IsCancellationRequested)
         {

@@ -3,7 +3,11 @@ using PaxosStore.Client;
 namespace PaxosStore.AkkaNet.Sessions;
 
 /// <summary>One lease of the store, with the key that names its node and the keys of that node's leases.</summary>
-internal sealed record Session(StoreLease Lease, Bytes Key, LeaseTable Keys);
+internal sealed record Session(StoreLease Lease, Bytes Key, LeaseTable Keys)
+{
+    /// <summary>Completes when the downing provider lets singletons and shards take leases with this session.</summary>
+    public TaskCompletionSource Admitted { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+}
 
 /// <summary>Opens a session when one is needed, and another after it is lost. All callers share one request.</summary>
 /// <param name="context">The node.</param>
@@ -85,20 +89,21 @@ internal sealed class SessionKeeper(SessionContext context, TimeSpan timeToLive,
 
     private async Task<Session> ReplaceAsync()
     {
-        // The store's clock stands still in an outage, so it still has the lost session and its keys afterwards.
-        if (_latest is { } lost)
-        {
-            lost.Lease.Abandon();
-            await Task.Delay(StopTime).ConfigureAwait(false);
-            await lost.Lease.RevokeAsync().ConfigureAwait(false);
-        }
-
+        var lost = _latest;
+        lost?.Lease.Abandon();
+        var stopped = Task.Delay(lost is null ? TimeSpan.Zero : StopTime);
         var options = new LeaseOptions { TimeToLive = timeToLive };
         var lease = await context.Client.CreateLeaseAsync(options).ConfigureAwait(false);
         try
         {
+            // The key moves to the new session before the lost one ends. If it were missing for a moment, the other
+            // nodes would take this one for dead.
             var announcement = context.Keys.Announce(suffix, lease.Id);
             await context.Client.PutAsync(announcement).ConfigureAwait(false);
+
+            // The store's clock stands still in an outage, so it still has the lost session and its leases afterwards.
+            await stopped.ConfigureAwait(false);
+            await (lost?.Lease.RevokeAsync() ?? Task.CompletedTask).ConfigureAwait(false);
             return Adopt(new Session(lease, announcement.Key, new LeaseTable(context, lease)));
         }
         catch

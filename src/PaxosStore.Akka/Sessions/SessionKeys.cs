@@ -11,32 +11,25 @@ internal sealed class SessionKeys(ActorSystem system, string clusterPrefix, stri
     /// <summary>The folder below a cluster's prefix that has one key for each node with a session.</summary>
     public const string Folder = "sessions/";
 
-    /// <summary>The value of that key if all singletons and shards of the node have leases.</summary>
-    public static readonly Bytes Leased = "leased";
-
     // Lazy, because Akka.Cluster creates the extension while it starts.
     private readonly Lazy<string> _node = new(() =>
         system.Settings.HasCluster
-            ? NameOf(Cluster.Get(system).SelfUniqueAddress)
+            ? NodeNames.Of(Cluster.Get(system).SelfUniqueAddress)
             : $"{Environment.MachineName}#{Random.Shared.Next()}"
     );
+
+    public string Node => _node.Value;
 
     public string LeasePrefix => leasePrefix;
 
     /// <summary>Has one key for each node that is in its graceful shutdown.</summary>
     public string StoppingPrefix => $"{clusterPrefix}stopping/";
 
-    public string Stopping => StoppingPrefix + _node.Value;
+    public string Stopping => StoppingPrefix + Node;
 
-    /// <summary>Returns a node's name. It has the UID, so a restarted process is another node.</summary>
-    public static string NameOf(UniqueAddress node) => $"{node.Address.Host}:{node.Address.Port}#{node.Uid}";
-
-    /// <summary>Returns the write that tells whose a session is.</summary>
-    public PutOperation Announce(string suffix, long leaseId)
-    {
-        var isLeased = DowningSettings.TrustsLeases(system.Settings.Config);
-        return Operation.Put(clusterPrefix + Folder + _node.Value + suffix, isLeased ? Leased : "", leaseId);
-    }
+    /// <summary>Returns the write that tells whose a session is. The downing provider fills in the value.</summary>
+    public PutOperation Announce(string suffix, long leaseId) =>
+        Operation.Put(clusterPrefix + Folder + Node + suffix, "", leaseId);
 }
 
 /// <summary>What all sessions of one node share.</summary>

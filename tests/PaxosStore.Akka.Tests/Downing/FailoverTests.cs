@@ -30,9 +30,87 @@ public sealed class FailoverTests() : Stories(Timing.Failover())
             world.Run(seconds + (others.Length > 1 ? 1.5 : 4));
 
             Assert.All(victims, victim => Assert.Contains(others, node => node.Downed.Contains(victim)));
+            world.HealNetwork();
+            SetStore(victims, true);
             world.Run(Settle);
             world.AssertCluster(others);
         });
+    }
+
+    [Fact]
+    public void A_crash_just_after_a_rolling_deploy_is_taken_over_as_soon() => WithCluster(minSize: 3, (world, nodes) =>
+        {
+            foreach (var index in Enumerable.Range(0, nodes.Length))
+            {
+                world.Leave(nodes[index], updatesRoster: world.Random.Next(2) == 0);
+                world.Run(world.Seconds(0, 3));
+                nodes[index] = world.Start(world.Alive[0], world.Random.Next(2) == 0 ? nodes[index].Host : null);
+                world.Run(world.Seconds(3, 5));
+            }
+
+            AssertFastTakeover(world, world.Shuffle(nodes));
+        });
+
+    [Fact]
+    public void A_crash_just_after_a_restart_of_all_nodes_is_taken_over_as_soon() =>
+        WithCluster(minSize: 2, (world, nodes) =>
+        {
+            Array.ForEach(nodes, node => node.IsCrashed = true);
+            var next = world.StartCluster(3);
+            world.Run(world.Seconds(10, 40));
+            AssertFastTakeover(world, next);
+        });
+
+    [Fact]
+    public void A_node_with_leases_stays_up_without_a_peer_and_the_store() => WithCluster(minSize: 2, (world, nodes) =>
+        {
+            nodes[0].IsCrashed = true;
+            world.IsStoreDown = true;
+            world.Run(world.Seconds(30, 120));
+            world.IsStoreDown = false;
+            world.Run(Settle);
+            world.AssertCluster(nodes[1..]);
+        });
+
+    [Fact]
+    public void A_node_with_an_actor_that_does_not_stop_downs_itself_when_it_is_cut_off()
+    {
+        Timing = Timing with { Work = Timing.Work with { HasOverrun = true } };
+        WithCluster(minSize: 2, (world, nodes) =>
+        {
+            world.Partition(nodes[..1], nodes[1..]);
+            nodes[0].HasStore = false;
+            world.Run(21);
+            world.AssertCluster(nodes[1..]);
+        });
+    }
+
+    [Theory]
+    [InlineData(null, "")]
+    [InlineData(1, "")]
+    [InlineData(null, "akka.cluster.down-removal-margin = 0s")]
+    [InlineData(null, "akka.cluster.down-removal-margin = 7s")]
+    public void Work_without_a_lease_stops_before_its_successor_starts(int? ownMargin, string hocon)
+    {
+        Timing = Timing.Failover(5, hocon).WithUnleasedWork(ownMargin * TimeSpan.FromSeconds(1));
+        WithCluster(minSize: 3, (world, nodes) =>
+        {
+            world.ForbidsOverlap = true;
+            Action[] faults = [() => world.Partition(nodes[..1], nodes[1..]), () => nodes[0].HasStore = false];
+            world.Random.Shuffle(faults);
+            faults[0]();
+            world.Run(world.Random.Next(2) == 0 ? world.Seconds(0, 3) : world.Seconds(0, 35));
+            faults[1]();
+            world.Run(Settle);
+            world.AssertCluster(nodes[1..]);
+        });
+    }
+
+    [Fact]
+    public void Work_without_a_lease_does_not_delay_the_takeover_of_the_rest()
+    {
+        Timing = Timing.WithUnleasedWork();
+        WithCluster(minSize: 3, AssertFastTakeover);
     }
 
     [Fact]
@@ -41,7 +119,11 @@ public sealed class FailoverTests() : Stories(Timing.Failover())
         {
             var minority = world.Random.Next(1, (nodes.Length + 1) / 2);
             world.Partition(nodes[..minority], nodes[minority..]);
-            world.Run(12);
+            world.Run(26);
+            Assert.All(nodes, node => Assert.True(node.IsAlive));
+
+            // One write in 200 takes up to three seconds.
+            world.Run(3 + 3);
             Assert.DoesNotContain(nodes[..minority], node => node.IsAlive);
             world.Run(Settle);
             world.AssertCluster(nodes[minority..]);
@@ -101,7 +183,16 @@ public sealed class FailoverTests() : Stories(Timing.Failover())
     public void A_rolling_update_from_nodes_without_sessions_or_leases_runs_no_two_owners() =>
         WithSeeds(world =>
         {
-            Timing[] timings = [Timing.Default with { HasSession = false }, Timing.Default, Timing];
+            Timing[] timings =
+            [
+                Timing.Default with
+                {
+                    HasSession = false,
+                },
+                Timing.Default,
+                Timing.WithUnleasedWork(),
+                Timing,
+            ];
             var nodes = new List<SimulatedNode>();
             while (nodes.Count < 5)
             {
@@ -113,7 +204,19 @@ public sealed class FailoverTests() : Stories(Timing.Failover())
             world.AssertCluster(nodes);
             world.ForbidsOverlap = true;
             world.Partition([nodes[0]], [.. nodes[1..]]);
+            nodes[0].HasStore = world.Random.Next(2) == 0;
             world.Run(Settle);
+            nodes[0].HasStore = true;
+            world.Run(5);
             world.AssertCluster(nodes[1..]);
         });
+
+    private static void AssertFastTakeover(Simulation world, SimulatedNode[] nodes)
+    {
+        nodes[0].IsCrashed = true;
+        world.Run(8 + 1.5);
+        Assert.Contains(nodes[1..], node => node.Downed.Contains(nodes[0]));
+        world.Run(Settle);
+        world.AssertCluster(nodes[1..]);
+    }
 }

@@ -23,6 +23,15 @@ internal sealed class SimulatedNode(int host, int uid, Timing timing)
     /// <summary>The time of each member's last heartbeat.</summary>
     public Dictionary<SimulatedNode, TimeSpan> HeardAt { get; } = [];
 
+    /// <summary>The members that this node checks and does not hear. Gossip tells the other nodes about them.</summary>
+    public HashSet<SimulatedNode> Complaints { get; set; } = [];
+
+    /// <summary>Whether the node embeds a voter of the store.</summary>
+    public bool IsVoter { get; set; }
+
+    /// <summary>The end of a silence of the node's connection to the store.</summary>
+    public TimeSpan StoreSilentUntil { get; set; }
+
     /// <summary>How long the failure detector waits for a heartbeat.</summary>
     public TimeSpan Patience { get; init; }
 
@@ -35,7 +44,7 @@ internal sealed class SimulatedNode(int host, int uid, Timing timing)
     /// <summary>The node's latest session, and when it has sent its last confirmed renewal.</summary>
     public (long Id, TimeSpan RenewedAt)? Session { get; set; }
 
-    /// <summary>When this node has learned that a member is downed.</summary>
+    /// <summary>When this node has learned that a member, or the node itself, is downed.</summary>
     public Dictionary<SimulatedNode, TimeSpan> DownedAt { get; } = [];
 
     public TimeSpan PausedUntil { get; set; }
@@ -48,8 +57,14 @@ internal sealed class SimulatedNode(int host, int uid, Timing timing)
 
     public bool IsAlive => !IsCrashed && !IsDown;
 
+    /// <summary>The node that has started this node's cluster; null until this node has joined one.</summary>
+    public SimulatedNode? Origin { get; set; }
+
     public long? SessionAt(TimeSpan now) =>
         Session is var (id, renewedAt) && now - renewedAt < timing.TimeToLive * 0.85 ? id : null;
+
+    public bool MayHoldLeasesAt(TimeSpan now) =>
+        SessionAt(now) is { } session && session == Participant.AdmittedSession;
 
     public override string ToString() => Name;
 }

@@ -6,7 +6,7 @@ namespace PaxosStore.AkkaNet.Tests.Downing;
 public abstract class Stories
 {
     // Seconds that are enough for a node to notice a fault and for two roll calls that wait in vain.
-    private protected const double Settle = 75;
+    private protected const double Settle = 90;
 
     private static readonly int Seeds = Profile.Choose(quick: 10, ci: 25, full: 2_000);
 
@@ -23,9 +23,12 @@ public abstract class Stories
     }
 
     private protected void WithCluster(int minSize, Action<Simulation, SimulatedNode[]> story) =>
+        WithCluster(minSize, maxSize: 7, story);
+
+    private protected void WithCluster(int minSize, int maxSize, Action<Simulation, SimulatedNode[]> story) =>
         WithSeeds(world =>
         {
-            var nodes = world.StartCluster(world.Random.Next(minSize, 8));
+            var nodes = world.StartCluster(world.Random.Next(minSize, maxSize + 1));
             world.Run(world.Seconds(20, 25));
             world.AssertCluster(nodes);
             story(world, nodes);

@@ -98,8 +98,11 @@ internal sealed class FaultRound(SampleCluster cluster, Fault fault, bool killsL
     {
         await FilterAsync(victim, cluster.Healthy, isCut: true);
         await AwaitTakeoverAsync();
-        await AwaitExitAsync(victim);
+
+        // A node with an embedded member learns of its exclusion only when that member is back.
+        await (cluster.Servers is null ? Task.CompletedTask : AwaitExitAsync(victim));
         await FilterAsync(victim, cluster.Healthy, isCut: false);
+        await AwaitExitAsync(victim);
     }
 
     // The second crash comes while the nodes decide about the first, or after the takeover.
@@ -108,13 +111,13 @@ internal sealed class FaultRound(SampleCluster cluster, Fault fault, bool killsL
         victim.Kill();
         var (second, last) = (cluster.Healthy[0], cluster.Healthy[1]);
         await (killsLeader ? HoldUntilAsync(UntilDecision) : AwaitTakeoverAsync());
-        cluster.Healthy = cluster.Servers is null ? [] : [last];
+        cluster.Healthy = [last];
         second.Kill();
         _clock.Restart();
         _takeover = "";
 
-        // One embedded member is no majority, so its node has lost both a peer and the store.
-        await (cluster.Servers is null ? AwaitExitAsync(last) : AwaitTakeoverAsync());
+        // One embedded member is no majority, so its node waits for the others.
+        await (cluster.Servers is null ? HoldUntilAsync(Outage) : AwaitTakeoverAsync());
     }
 
     private async Task CutOneLinkAsync(SampleNode victim)
