@@ -40,7 +40,7 @@ public sealed record AuthUser(string Name, string? PasswordHash, ImmutableArray<
     /// <summary>
     /// Gets the auth revision at which the user was added. It tells the user from a deleted one of the same name.
     /// </summary>
-    internal long AddedAt { get; init; }
+    public long AddedAt { get; internal init; }
 
     /// <summary>Gets the auth revision before which a sign-in is outdated, as after a new password.</summary>
     internal long ValidFrom { get; init; }
