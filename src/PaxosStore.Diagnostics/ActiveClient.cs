@@ -13,7 +13,7 @@ public sealed record ActiveClient(string User, string Address, ClientApi Api)
 
     /// <summary>
     /// Gets whether it has a request or a stream open, or had one in the last minute. Managing users does not count,
-    /// nor does a command of paxosctl that neither watches nor holds a lock.
+    /// nor does the dashboard, or a command of paxosctl that neither watches nor holds a lock.
     /// </summary>
     public bool IsRunning { get; init; }
 

@@ -35,6 +35,9 @@ internal sealed class Visitor : ClaimsIdentity
             RequestAccount.Of(http),
             _disconnected
         );
+
+        // A page asks for credentials when it needs them, so it is no client that enabling authentication locks out.
+        _store.IsOperatorCommand = true;
         UsesToken = signIn?.Credentials?.Secret is not null;
         Znodes = new ZnodeIdentity(http.Connection.RemoteIpAddress, certificate, zooKeeper, UsesToken);
         if (signIn?.Credentials?.Login is { } login)
@@ -54,6 +57,9 @@ internal sealed class Visitor : ClaimsIdentity
 
     /// <summary>Gets whether the credentials are a Consul ACL token, which only the Consul API accepts.</summary>
     public bool UsesToken { get; }
+
+    /// <summary>Gets or sets the <see cref="Trees.Drafts.OwnerOf">owner</see> of what is typed into the page.</summary>
+    public string DraftOwner { get; set; } = "";
 
     /// <summary>Gets the addresses of this member's clients, from which the owners of leases get their names.</summary>
     public IEnumerable<string> ClientAddresses => _store.Monitor.SignIns.ListAddresses();

@@ -15,6 +15,19 @@ internal static class Format
             _ => $"{time.Days} days",
         };
 
+    /// <summary>Formats a setting, such as a TTL. Unlike <see cref="Duration"/>, it omits nothing.</summary>
+    public static string ExactDuration(TimeSpan time)
+    {
+        (double Count, string Unit)[] parts =
+        [
+            (Math.Floor(time.TotalHours), "h"),
+            (time.Minutes, "min"),
+            (time.Seconds + (time.Milliseconds / 1000.0), "s"),
+        ];
+        var shown = parts.Where(part => part.Count > 0).Select(part => $"{part.Count:#,0.###} {part.Unit}");
+        return string.Join(' ', shown.DefaultIfEmpty("0 s"));
+    }
+
     /// <summary>Formats a short duration in milliseconds, without the unit.</summary>
     public static string Milliseconds(TimeSpan time) =>
         time.TotalMilliseconds < 10 ? $"{time.TotalMilliseconds:0.0}" : $"{time.TotalMilliseconds:N0}";
@@ -37,9 +50,17 @@ internal static class Format
 
     public static string User(Author author) => Names.Show(author.User);
 
+    /// <summary>Explains a failed request. The text outlasts its cause, so it tells of the past.</summary>
     public static string Error(Exception error) =>
         (error as KvException)?.Code switch
         {
+            KvErrorCode.OutOfService => Passing(
+                "The member was cut off from the majority, or lagged behind it.",
+                error
+            ),
+            KvErrorCode.NoLeader => Passing("The cluster had no leader.", error),
+            KvErrorCode.Overloaded => Passing("The member was overloaded.", error),
+            KvErrorCode.NotReady => Passing("The member was still starting.", error),
             KvErrorCode.PermissionDenied =>
                 "You lack the permission. Use other credentials, or ask an administrator to grant it.",
             KvErrorCode.AuthFailed or KvErrorCode.UserEmpty => "Your sign-in has ended. Sign in again.",
@@ -51,4 +72,9 @@ internal static class Format
         text.Length <= maxLength
             ? text
             : text[..(char.IsHighSurrogate(text[maxLength - 1]) ? maxLength - 1 : maxLength)] + "…";
+
+    private static string Passing(string cause, Exception error) =>
+        error is KvException { Outcome: KvOutcome.Unknown }
+            ? $"{cause} The request may still take effect."
+            : $"{cause} Try again.";
 }

@@ -31,7 +31,6 @@ namespace PaxosStore.Dashboard.Hosting;
 /// <summary>Composes the dashboard in a service container of its own, which can be built after the server's.</summary>
 /// <remarks>
 /// If the serving member fails, every page turns grey, links to the other members, and reloads when the member is back.
-/// A page notices only after 30 seconds that the member has gone silent without closing the connection.
 /// </remarks>
 internal static class DashboardApp
 {

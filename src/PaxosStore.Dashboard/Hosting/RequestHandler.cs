@@ -6,6 +6,7 @@ using Microsoft.Extensions.Hosting;
 using PaxosStore.Api.Consul.Model;
 using PaxosStore.Dashboard.Access;
 using PaxosStore.Dashboard.Common;
+using PaxosStore.Dashboard.Trees;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
@@ -115,6 +116,7 @@ internal sealed class RequestHandler(
             return;
         }
 
+        visitor.DraftOwner = Drafts.OwnerOf(store.Status.ClusterId, state);
         using var end = CancellationTokenSource.CreateLinkedTokenSource(lifetime.ApplicationStopping);
         var watching = DisconnectWhenRejectedAsync(http, visitor, end.Token);
         try

@@ -19,12 +19,12 @@ namespace PaxosStore.Dashboard.Locks;
 /// ZooKeeper are recognized by the names that their recipes use.
 /// </summary>
 /// <remarks>
-/// These count as locks: the keys NAME/LEASE of etcd's recipes, of which the oldest holds the lock; a leased key or an
-/// ephemeral znode named leader; a key that a Consul session has acquired; a Consul semaphore; and the ephemeral
-/// sequential children of a znode. Their holders are the first child, the leading read locks, or the granted leases of
-/// Curator's semaphore. Consul keeps no queue, so its locks show no waiters, and their time is that of the last write
-/// to the key. Only the member that a ZooKeeper client is connected to knows its address and timeout. Ending a
-/// ZooKeeper session needs the role root.
+/// These count as locks: the empty keys NAME/LEASE of etcd's recipe, of which the oldest holds the lock; a leased key
+/// or an ephemeral znode named leader; a key that a Consul session has acquired; a Consul semaphore; and the ephemeral
+/// sequential children of a znode that have a recipe's name. Their holders are the first child, the leading read locks,
+/// or the granted leases of Curator's semaphore. Other keys NAME/LEASE and other such children may be an election or a
+/// list of instances, and nothing in the store tells which. Only the member that a ZooKeeper client is connected to
+/// knows its address and timeout. Ending a ZooKeeper session needs the role root.
 /// </remarks>
 internal sealed class LockReader(Visitor visitor, IKvStore store, OptionalApis apis, TimeProvider time)
 {
@@ -38,6 +38,9 @@ internal sealed class LockReader(Visitor visitor, IKvStore store, OptionalApis a
 
     // The names that Curator, kazoo and ZooKeeper's own recipe give to shared locks.
     private static readonly string[] ReadLockMarkers = ["__READ__", "__rlock__", "/read-"];
+
+    // The ends of the names of their other locks, latches and semaphores, before the sequence number.
+    private static readonly string[] LockMarkers = ["lock-", "__lock__", "__WRIT__", "/write-", "latch-", "lease-"];
 
     public LockReport Read(CallerView state, string search)
     {
@@ -138,7 +141,10 @@ internal sealed class LockReader(Visitor visitor, IKvStore store, OptionalApis a
         {
             var queue = view.Range(KeyQueue.Oldest(name) with { Limit = LockRow.MaxClaims });
             var claims = queue.Kvs.Select((key, i) => ToClaim(key, isHolder: i == 0));
-            return new LockRow(Etcd, Names.Show(name), [.. claims], (int)queue.Count);
+            return new LockRow(Etcd, Names.Show(name), [.. claims], (int)queue.Count)
+            {
+                MayBeRegistry = queue.Kvs.Any(key => key.Stored.Length > 0 && QueueOf(key.Key, key.Lease) is not null),
+            };
         }
     }
 
@@ -168,7 +174,10 @@ internal sealed class LockReader(Visitor visitor, IKvStore store, OptionalApis a
                         Names.Show(key.Key.Span),
                         [ToClaim(key, isHolder: true)],
                         1
-                    ))
+                    )
+                    {
+                        Note = "Consul keeps no queue, so waiters are unknown. The time is that of the last write.",
+                    })
             );
         var sessions = catalog
             .Sessions.Select(session => session.Record)
@@ -277,7 +286,7 @@ internal sealed class LockReader(Visitor visitor, IKvStore store, OptionalApis a
                 client?.Address.ToString() ?? "",
                 client is null
                     ? "unless renewed"
-                    : $"unless renewed (timeout {Seconds(client.Lease.TimeoutMs / 1000)})",
+                    : $"unless renewed (timeout {Seconds(client.Lease.TimeoutMs / 1000.0)})",
                 Links.Znodes,
                 [.. owner.Paths.Select(Encoding.UTF8.GetBytes)],
                 IfAllowed(state, new ZnodeCloseCommand(ZnodeSession.Find(view, owner.Id)!.Value))
@@ -294,6 +303,11 @@ internal sealed class LockReader(Visitor visitor, IKvStore store, OptionalApis a
         static bool IsSequential(string path) =>
             path.Length > SequenceDigits && path[^SequenceDigits..].All(char.IsAsciiDigit);
 
+        static bool HasRecipeName(string path) =>
+            ReadLockMarkers
+                .Concat(LockMarkers)
+                .Any(marker => path.AsSpan()[..^SequenceDigits].EndsWith(marker, StringComparison.Ordinal));
+
         bool IsListed(string path) =>
             visitor.Znodes.Allows(path, tree.Find(ZnodeSource.ParentOf(path)), ZnodeRights.Read);
 
@@ -303,7 +317,10 @@ internal sealed class LockReader(Visitor visitor, IKvStore store, OptionalApis a
             var claims = paths
                 .Take(LockRow.MaxClaims)
                 .Select((path, i) => ClaimOf(tree.Find(path)!, path, i < holders));
-            return new LockRow(ZooKeeper, Names.Show(name), [.. claims], paths.Count);
+            return new LockRow(ZooKeeper, Names.Show(name), [.. claims], paths.Count)
+            {
+                MayBeRegistry = !paths.Exists(HasRecipeName),
+            };
         }
 
         int CountHolders(string name, List<string> paths)
@@ -371,7 +388,8 @@ internal sealed class LockReader(Visitor visitor, IKvStore store, OptionalApis a
             _ => Names.Escape(value.Read().Span),
         };
 
-    private static string Seconds(long seconds) => Format.Duration(TimeSpan.FromSeconds(seconds));
+    private static string Seconds(double seconds) =>
+        Format.ExactDuration(TimeSpan.FromMilliseconds((long)Math.Round(seconds * 1000)));
 
     private sealed record ApiLocks(IEnumerable<LockRow> Locks, IEnumerable<SessionRow> Sessions)
     {

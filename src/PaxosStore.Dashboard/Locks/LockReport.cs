@@ -25,6 +25,12 @@ public sealed record LockRow(string Api, string Name, IReadOnlyList<Claim> Claim
 {
     internal const int MaxClaims = 10;
 
+    /// <summary>Gets whether the claims may as well be instances of a service, which hold and await nothing.</summary>
+    internal bool MayBeRegistry { get; init; }
+
+    /// <summary>Gets what the claims can't show, or null.</summary>
+    internal string? Note { get; init; }
+
     /// <summary>Gets the value that names the holders of a Consul semaphore, until the report is loaded.</summary>
     internal StoredValue? HolderList { get; init; }
 }
@@ -57,7 +63,8 @@ internal sealed record LeasedEntry(string Api, string Name, string Session, Func
     /// <summary>Gets whether it is named as Patroni and most other programs name the key of their election.</summary>
     public bool IsLeaderKey => Name.EndsWith("/leader", StringComparison.Ordinal);
 
-    public LockRow ToRow() => new(Api, Name, [Read()], 1);
+    public LockRow ToRow() =>
+        new(Api, Name, [Read()], 1) { Note = "A leader key has no queue, so other candidates are unknown." };
 }
 
 /// <summary>The first locks, leased entries and sessions of each API that match a search.</summary>

@@ -13,7 +13,11 @@ public sealed class CatalogReport
     internal const int MaxRows = 200;
     internal const int MaxInstances = 100;
 
-    internal CatalogReport(ConsulCatalog catalog, string search, string? selected)
+    /// <param name="catalog">The catalog as the visitor may see it.</param>
+    /// <param name="search">A part of the names.</param>
+    /// <param name="selected">The service that the address names, or null.</param>
+    /// <param name="shown">The service on the screen, which stays there when another one moves to the top.</param>
+    internal CatalogReport(ConsulCatalog catalog, string search, string? selected, string? shown)
     {
         var services = catalog
             .SampledServices.Select(service => service.Record.Name)
@@ -26,7 +30,7 @@ public sealed class CatalogReport
         HasMoreServices = services.Count > MaxRows;
         Services = [.. services.Take(MaxRows)];
 
-        var name = selected ?? services.FirstOrDefault()?.Name;
+        var name = selected ?? (services.Find(service => service.Name == shown) ?? services.FirstOrDefault())?.Name;
         if (name is not null)
         {
             var instances = catalog.HealthOf(name).OrderByDescending(instance => instance.Status).ToList();

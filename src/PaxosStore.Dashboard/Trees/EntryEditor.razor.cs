@@ -1,4 +1,3 @@
-using System.Security.Cryptography;
 using Microsoft.AspNetCore.Components;
 using Microsoft.AspNetCore.Components.Routing;
 using Microsoft.JSInterop;
@@ -11,14 +10,15 @@ namespace PaxosStore.Dashboard.Trees;
 /// <summary>Edits the value of an entry, and resolves a conflict with other writers.</summary>
 public sealed partial class EntryEditor
 {
-    // The hashes of the values whose save may still take effect, because it timed out or the connection ended. When one
-    // of them appears in the store, the visitor has written it, and not somebody else.
-    private readonly HashSet<string> _unconfirmed = [];
+    // The saves that may still take effect, because they timed out or the connection ended. When one of them appears in
+    // the store, the visitor has written it, and not somebody else.
+    private string[] _unconfirmed = [];
 
     private ValueEditor _editor = null!;
     private byte[]? _mine;
     private long? _comparedRevision;
     private string? _problem;
+    private bool _knowsUnconfirmed;
     private bool _isRejected;
     private bool _isBusy;
 
@@ -50,6 +50,9 @@ public sealed partial class EntryEditor
     private Modals Modals { get; set; } = null!;
 
     [Inject]
+    private Drafts Drafts { get; set; } = null!;
+
+    [Inject]
     private ISnackbar Snackbar { get; set; } = null!;
 
     private EntryVersion? Latest => Entry?.Current;
@@ -59,7 +62,14 @@ public sealed partial class EntryEditor
     private bool IsInConflict => _isRejected && IsOutdated;
 
     private bool IsComparisonDue =>
-        (_isRejected || _unconfirmed.Count > 0 || Draft.IsRestored) && _comparedRevision != (Latest?.Revision ?? 0);
+        (_isRejected || _unconfirmed.Length > 0) && _comparedRevision != (Latest?.Revision ?? 0);
+
+    /// <inheritdoc/>
+    protected override async Task OnInitializedAsync()
+    {
+        _unconfirmed = await Drafts.ReadUnconfirmedAsync(DraftKey);
+        _knowsUnconfirmed = true;
+    }
 
     /// <inheritdoc/>
     protected override async Task OnAfterRenderAsync(bool firstRender)
@@ -71,32 +81,43 @@ public sealed partial class EntryEditor
         }
     }
 
-    private static string Hash(ReadOnlySpan<byte> value) => Convert.ToHexString(SHA256.HashData(value));
+    /// <summary>Identifies a save by its value, and by the version that it replaces, or 0 if it creates one.</summary>
+    private static string IdOf(long replaced, ReadOnlySpan<byte> value) => $"{replaced} {Drafts.Hash(value)}";
+
+    /// <summary>
+    /// An equal value proves little: a save may get lost, and another client may then set the same flag. So the version
+    /// must also come from the dashboard, and directly follow the one that the save has compared.
+    /// </summary>
+    private bool IsOwnSave(EntryVersion version)
+    {
+        if (
+            _unconfirmed is []
+            || version.Revision <= Draft.Base.Revision
+            || version.Stamp.Author is { Source: not ChangeSource.Dashboard }
+        )
+        {
+            return false;
+        }
+
+        // A Consul token sees no older versions.
+        var previous = Entry!.Versions.FirstOrDefault(older => older.Revision < version.Revision) ?? Draft.Base;
+        var replaced = version.Revision == version.CreateRevision ? 0 : previous.Revision;
+        return _unconfirmed.Contains(IdOf(replaced, version.Value.Span));
+    }
 
     private Task EndAsync() => OnChanged.InvokeAsync(null);
 
     /// <summary>Reads the text for the difference, and looks for an unconfirmed save among the new versions.</summary>
     private async Task CompareAsync()
     {
-        var mayHaveBeenSent = Draft.IsRestored && _comparedRevision is null;
         _comparedRevision = Latest?.Revision ?? 0;
         _mine = await TryReadAsync();
-        if (mayHaveBeenSent && _mine is not null)
-        {
-            _unconfirmed.Add(Hash(_mine));
-        }
-
-        var own = Entry?.Versions.FirstOrDefault(version =>
-            version.Revision > Draft.Base.Revision
-            && _unconfirmed.Count > 0
-            && _unconfirmed.Contains(Hash(version.Value.Span))
-        );
-        if (own is null)
+        if (Entry?.Versions.FirstOrDefault(IsOwnSave) is not { } own)
         {
             return;
         }
 
-        _unconfirmed.Clear();
+        _unconfirmed = [];
         _problem = null;
         _isRejected = false;
         Snackbar.Add("Your save has taken effect", Severity.Success);
@@ -161,13 +182,17 @@ public sealed partial class EntryEditor
         }
 
         _comparedRevision = -1;
+        var id = IdOf(expected?.Revision ?? 0, value);
+        var flags = (expected ?? Draft.Base).Flags;
         try
         {
-            _isRejected = !await Source.TrySaveAsync(Name, value, expected, (expected ?? Draft.Base).Flags);
+            _isRejected = !await Drafts.SendAsync(DraftKey, id, () =>
+                Source.TrySaveAsync(Name, value, expected, flags)
+            );
         }
         catch (KvException e) when (e.Outcome == KvOutcome.Unknown)
         {
-            _unconfirmed.Add(Hash(value));
+            _unconfirmed = [.. _unconfirmed, id];
             throw;
         }
 

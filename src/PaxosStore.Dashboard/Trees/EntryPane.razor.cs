@@ -66,10 +66,11 @@ public sealed partial class EntryPane
         return new Selection(_name.IsEmpty ? null : Source.Find(state, _name, _searchesFiles));
     }
 
-    private Age AgeOf(EntryVersion version) => Age.Of(version.Stamp.UnixMs, Time);
+    private Age AgeOf(Stamp stamp) => Age.Of(stamp.UnixMs, Time);
 
     private string Describe(Stamp? deletion) =>
-        deletion is { Author: { } author, UnixMs: var time } ? $" {Age.Of(time, Time)} ({Format.Author(author)})" : "";
+        (deletion is { UnixMs: not 0 } dated ? $" on {AgeOf(dated).WithClockTime()}" : "")
+        + (deletion?.Author is { } author ? $" by {Format.Author(author)}" : "");
 
     private string LinkTo(EntryVersion? version) =>
         Links.To(Source.Page, ("prefix", Prefix), ("name", Name), ("hash", Hash), ("revision", $"{version?.Revision}"));
@@ -83,7 +84,8 @@ public sealed partial class EntryPane
     private async Task BeginEditAsync(EntryVersion version)
     {
         var draft = new Draft(version, EditFormats.For(version.Value.Span));
-        await Task.WhenAll(Drafts.DropAsync(DraftKey), Drafts.KeepEditAsync(DraftKey, draft));
+        await Drafts.DropEditAsync(DraftKey);
+        await Drafts.KeepEditAsync(DraftKey, draft);
         _problem = null;
         _draft = draft;
     }
@@ -131,7 +133,7 @@ public sealed partial class EntryPane
     private async Task UndeleteAsync(Entry entry)
     {
         var filter = new EntryFilter(Source.Space, entry.Name, IsPrefix: false);
-        await RevertDialog.ShowAsync(Modals, Source, filter, entry.Versions[0].Deletion!.Revision, hasDeleted: true);
+        await RevertDialog.ShowAsync(Modals, Source, filter, entry.Versions[0].Deletion!.Revision);
         await ReloadAsync();
     }
 

@@ -18,9 +18,12 @@ public sealed partial class RevertDialog
     private const int MaxValueBytes = 60;
 
     private Charged<RevertPlan?>? _plan;
+    private IReadOnlySet<EntryDifference> _changedLater = new HashSet<EntryDifference>();
     private EntryDifference[] _rows = [];
+    private int _done;
     private int _opened = -1;
     private string? _problem;
+    private bool _isPlanned;
     private bool _hasBegun;
     private bool _isRunning;
 
@@ -36,24 +39,33 @@ public sealed partial class RevertDialog
     [Parameter]
     public long Revision { get; set; }
 
-    /// <summary>Gets or sets whether the revision has deleted any of the entries.</summary>
+    /// <summary>Gets or sets the number of entries of an earlier attempt that was interrupted, or null.</summary>
     [Parameter]
-    public bool HasDeleted { get; set; }
+    public int? InterruptedCount { get; set; }
 
     [CascadingParameter]
     private IMudDialogInstance Dialog { get; set; } = null!;
 
     [Inject]
+    private Drafts Drafts { get; set; } = null!;
+
+    [Inject]
     private ISnackbar Snackbar { get; set; } = null!;
 
-    internal static Task ShowAsync(Modals modals, TreeSource source, EntryFilter filter, long revision, bool hasDeleted)
+    internal static Task ShowAsync(
+        Modals modals,
+        TreeSource source,
+        EntryFilter filter,
+        long revision,
+        int? interruptedCount = null
+    )
     {
         var parameters = new DialogParameters<RevertDialog>
         {
             { dialog => dialog.Source, source },
             { dialog => dialog.Filter, filter },
             { dialog => dialog.Revision, revision },
-            { dialog => dialog.HasDeleted, hasDeleted },
+            { dialog => dialog.InterruptedCount, interruptedCount },
         };
         var options = new DialogOptions { MaxWidth = MaxWidth.Medium };
         return modals.ShowAsync($"Revert revision {revision}?", parameters, options);
@@ -66,8 +78,16 @@ public sealed partial class RevertDialog
         {
             var latest = await Visitor.ReadAsync(ReadConsistency.Linearizable);
             _plan = await Visitor.ComputeAsync(latest, view => Source.ReadHistory(view)?.PlanUndo(Filter, Revision));
-            _rows = [.. (_plan.Model?.Differences ?? []).OrderByDescending(WasChangedLater).Take(MaxShown)];
-            _opened = Array.FindIndex(_rows, IsLong);
+            if (_plan.Model is { } plan)
+            {
+                using var later = await Visitor.LoadAsync(latest, view =>
+                    Source.ReadHistory(view)!.FindChangedLater(plan, Filter, Revision)
+                );
+                _changedLater = later.Model;
+                _rows = [.. plan.Differences.OrderByDescending(WasChangedLater).Take(MaxShown)];
+                _opened = Array.FindIndex(_rows, IsLong);
+                _isPlanned = true;
+            }
         }
         catch (KvException e)
         {
@@ -84,7 +104,7 @@ public sealed partial class RevertDialog
 
     private protected override Permit? Load(CallerView state)
     {
-        if (_plan?.Model is not { } plan)
+        if (!_isPlanned || _plan?.Model is not { } plan)
         {
             return null;
         }
@@ -100,7 +120,16 @@ public sealed partial class RevertDialog
             : throw new KvException(KvErrorCode.PermissionDenied);
     }
 
-    private protected override void Release() => _plan?.Dispose();
+    private protected override void Release()
+    {
+        _plan?.Dispose();
+
+        // The visitor has seen the outcome. If the page ends with its connection instead, this reaches no browser.
+        if (!_isRunning && (_hasBegun || InterruptedCount is not null))
+        {
+            _ = InterruptedRevert.DropAsync(Drafts);
+        }
+    }
 
     private static ReadOnlyMemory<byte>? ValueOf(EntryState? entry) => entry?.Content.Value;
 
@@ -110,8 +139,7 @@ public sealed partial class RevertDialog
     private static string Preview(ReadOnlyMemory<byte>? value, ReadOnlyMemory<byte>? other) =>
         value is { } bytes ? ValueDiff.Excerpt(bytes.Span, other.GetValueOrDefault().Span, MaxValueBytes) : "–";
 
-    private bool WasChangedLater(EntryDifference row) =>
-        row.Present is { } present ? present.Revision > Revision : !HasDeleted;
+    private bool WasChangedLater(EntryDifference row) => _changedLater.Contains(row);
 
     private async Task RevertAsync()
     {
@@ -121,24 +149,30 @@ public sealed partial class RevertDialog
         }
 
         _hasBegun = _isRunning = true;
-        var done = 0;
         try
         {
+            if (Filter.IsPrefix)
+            {
+                await InterruptedRevert.KeepAsync(Drafts, Source, Filter, Revision, plan.Differences.Length);
+            }
+
             foreach (var command in plan.Commands())
             {
                 var ids = Source.Space == KeySpace.Znodes ? Visitor.Znodes.Ids : [];
                 await Visitor.ExecuteAsync(command with { Ids = ids });
-                done += command.Steps.Length;
+                _done += command.Steps.Length;
             }
 
-            Snackbar.Add($"Reverted {Format.Count(done, Source.Noun)}", Severity.Success);
+            await InterruptedRevert.DropAsync(Drafts);
+            Snackbar.Add($"Reverted {Format.Count(_done, Source.Noun)}", Severity.Success);
             Dialog.Close();
         }
         catch (KvException e)
         {
             var lacksParent = e.Code == KvErrorCode.KeyNotFound;
             var reason = lacksParent ? "A parent is missing. Revert its deletion first." : Format.Error(e);
-            var progress = $"{(e.Outcome == KvOutcome.Unknown ? "At least " : "")}{done} of {plan.Differences.Length}";
+            var bound = e.Outcome == KvOutcome.Unknown ? "At least " : "";
+            var progress = $"{bound}{_done:N0} of {plan.Differences.Length:N0}";
             _problem = $"{reason} {progress} were reverted. Revert the revision again for the rest.";
             if (IsDisposed)
             {

@@ -126,7 +126,12 @@ public abstract class TreeSource
             return bytes;
         }
 
-        return List(state, bytes, default).Take(MaxLongNames).FirstOrDefault(i => Links.HashOf(i.Name) == hash)?.Name;
+        // A deleted entry is not in the tree, but the history has its name.
+        var deletions = ReadHistory(state)?.Versions(new EntryFilter(Space, bytes) { OnlyDeletes = true }) ?? [];
+        var live = List(state, bytes, default).Select(item => item.Name).Take(MaxLongNames);
+        var deleted = deletions.Select(stamped => stamped.Event.Kv.Key).Take(MaxLongNames);
+        var found = live.Concat(deleted).FirstOrDefault(candidate => Links.HashOf(candidate) == hash);
+        return found.IsEmpty ? default(ReadOnlyMemory<byte>?) : found;
     }
 
     private protected static EntryVersion ToVersion(StampedEvent stamped)

@@ -2,8 +2,13 @@ const webSockets = 1;
 const retryMs = 1000;
 const probeTimeoutMs = 5000;
 const typingPauseMs = 200;
+const heartbeatMs = 1000;
+const maxMissedBeats = 3;
 const offline = document.getElementById("offline");
+const silent = document.getElementById("silent");
 let typingTimer;
+let lastBeat;
+let missedBeats = 0;
 
 window.dashboard = {
     setTheme(theme) {
@@ -61,19 +66,33 @@ addEventListener("input", () => {
     typingTimer = setTimeout(() => offline.hidden && document.getElementById("compare")?.click(), typingPauseMs);
 });
 
-function showOffline() {
-    const members = document.getElementById("other-members");
+function showWarning(warning) {
+    warning.querySelector(".other-members")?.remove();
+    const members = document.querySelector("#app .other-members")?.cloneNode(true);
     if (members) {
         for (const link of members.querySelectorAll("a")) {
             link.href += location.href.slice(document.baseURI.length);
         }
 
         members.hidden = false;
-        offline.append(members);
+        warning.append(members);
     }
 
-    offline.hidden = false;
+    warning.hidden = false;
 }
+
+// A hung member closes no connection, and Blazor gives it up only after 30 seconds. A shorter timeout would end the
+// pages on a slow link, with their dialogs. So the page only warns, and goes on when the next heartbeat arrives.
+setInterval(() => {
+    const beat = document.getElementById("heartbeat")?.dataset.beat;
+    missedBeats = beat && beat === lastBeat ? missedBeats + 1 : 0;
+    lastBeat = beat;
+    if (missedBeats < maxMissedBeats || !offline.hidden) {
+        silent.hidden = true;
+    } else if (silent.hidden) {
+        showWarning(silent);
+    }
+}, heartbeatMs);
 
 // While the member is down, a proxy answers in its place, with 502 or the like. A reload would replace this page by the
 // proxy's error page, which never tries again.
@@ -88,7 +107,7 @@ async function reloadWhenReachable() {
         return;
     }
 
-    showOffline();
+    showWarning(offline);
     do {
         await new Promise(resolve => setTimeout(resolve, retryMs));
     } while (!(await isReachable()));

@@ -3,18 +3,49 @@
 //
 // Each element whose content would be missed has the attribute data-unsaved. Its value is "kept" if a reload brings the
 // content back. That is not so for a password, which must not be stored, or for a text that exceeds the storage.
+//
+// A sign-in can end while the page is not running, and the next user may then sign in to the same tab. So each key
+// begins with its owner, and a page deletes the drafts of all other owners before it shows anything.
+const draftPrefix = "draft of ";
 const oversized = new Map();
+const otherTabs = new BroadcastChannel("draft owner");
+let ownPrefix = null;
 let isLeavingSafely = false;
 
+function dropDraftsExcept(prefix) {
+    for (const key of Object.keys(sessionStorage)) {
+        if (key.startsWith(draftPrefix) && (prefix === null || !key.startsWith(prefix))) {
+            sessionStorage.removeItem(key);
+        }
+    }
+}
+
+// All tabs share one sign-in. When another tab signs out or shows another user, this one must not go on showing a
+// typed password or a new token's secret, although it would otherwise wait with its reload until they are copied.
+otherTabs.onmessage = ({ data: prefix }) => {
+    if (ownPrefix !== null && prefix !== ownPrefix) {
+        dropDraftsExcept(prefix);
+        document.getElementById("app").hidden = true;
+        isLeavingSafely = true;
+        location.reload();
+    }
+};
+
 window.drafts = {
+    open(owner) {
+        ownPrefix = `${draftPrefix}${owner}: `;
+        dropDraftsExcept(ownPrefix);
+        otherTabs.postMessage(ownPrefix);
+    },
+
     has: key => drafts.read(key) !== null,
 
-    read: key => oversized.get(key) ?? sessionStorage.getItem(key),
+    read: key => oversized.get(key) ?? sessionStorage.getItem(ownPrefix + key),
 
     keep(key, text) {
         drafts.drop(key);
         try {
-            sessionStorage.setItem(key, text);
+            sessionStorage.setItem(ownPrefix + key, text);
         } catch (error) {
             if (error.name !== "QuotaExceededError") {
                 throw error;
@@ -26,7 +57,7 @@ window.drafts = {
 
     drop(key) {
         oversized.delete(key);
-        sessionStorage.removeItem(key);
+        sessionStorage.removeItem(ownPrefix + key);
     },
 
     mark(field) {
@@ -75,7 +106,7 @@ addEventListener(
     },
     { capture: true });
 
-// The next user of this tab must not find the drafts of this one.
+// Who signs out leaves no drafts behind, in any tab.
 addEventListener("submit", event => {
     if (event.target.id !== "sign-out") {
         return;
@@ -83,7 +114,8 @@ addEventListener("submit", event => {
 
     isLeavingSafely = !document.querySelector("[data-unsaved]") || confirm("Sign out, and discard your changes?");
     if (isLeavingSafely) {
-        sessionStorage.clear();
+        dropDraftsExcept(null);
+        otherTabs.postMessage(null);
     } else {
         event.preventDefault();
     }

@@ -109,17 +109,17 @@ public class OtherApisTests(Chromium chromium)
     private static async Task ShowLocksAsync(AllApisCluster cluster, IPage page)
     {
         var leases = new[] { await cluster.GrantLeaseAsync(), await cluster.GrantLeaseAsync() };
-        await cluster.SetAsync($"locks/report/{leases[1]:x}", "worker-1", leases[1]);
-        await cluster.SetAsync($"locks/report/{leases[0]:x}", "worker-2", leases[0]);
+        await cluster.SetAsync($"locks/report/{leases[1]:x}", "", leases[1]);
+        await cluster.SetAsync($"locks/report/{leases[0]:x}", "", leases[0]);
         var session = await cluster.PutJsonAsync("session/create", new { Name = "scheduler", TTL = "600s" });
         await cluster.PutAsync($"kv/service/scheduler/leader?acquire={StoreSetup.Field(session, "ID")}", "app-3");
         using var holder = await ConnectAsync(cluster);
         using var waiter = await ConnectAsync(cluster);
         await holder.DoAsync(
             ZkRequest.Create("/election"),
-            ZkRequest.Create("/election/z-", "hbase-1", ZkMode.EphemeralSequential)
+            ZkRequest.Create("/election/z-latch-", "hbase-1", ZkMode.EphemeralSequential)
         );
-        await waiter.DoAsync(ZkRequest.Create("/election/a-", "hbase-2", ZkMode.EphemeralSequential));
+        await waiter.DoAsync(ZkRequest.Create("/election/a-latch-", "hbase-2", ZkMode.EphemeralSequential));
 
         var patroni = await cluster.GrantLeaseAsync();
         await cluster.SetAsync("/service/orders/leader", "pg-2", patroni);
@@ -127,8 +127,8 @@ public class OtherApisTests(Chromium chromium)
 
         await page.Link("Locks and sessions").ClickAsync();
         await Expect(page.Having(".leased tr", "members/pg-2")).ToContainTextAsync("primary");
-        await Expect(page.Locator(".locks tbody tr"))
-            .ToContainTextAsync(["pg-2", "worker-1", "worker-2", "app-3", "hbase-1", "hbase-2"]);
+        await Expect(page.Locator(".locks tr:has(.state)"))
+            .ToContainTextAsync(["pg-2", $"{leases[1]:x}", $"{leases[0]:x}", "app-3", "hbase-1", "hbase-2"]);
         await Expect(page.Locator(".locks .state"))
             .ToHaveTextAsync(["Holds", "Holds", "Waits", "Holds", "Holds", "Waits"]);
         await Expect(page.Locator(".sessions tbody tr")).ToHaveCountAsync(6);

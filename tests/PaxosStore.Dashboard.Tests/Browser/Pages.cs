@@ -53,26 +53,37 @@ internal static class Pages
         await page.Button("Sign in").ClickAsync();
     }
 
+    public static async Task UseTokenAsync(this IPage page, string secret)
+    {
+        await page.GetByText("Use a Consul ACL token").ClickAsync();
+        await page.GetByLabel("Secret ID").FillAsync(secret);
+        await page.Button("Use token").ClickAsync();
+    }
+
+    /// <summary>Saves the page as <c>NAME.png</c> without the member's help, if screenshots are wanted.</summary>
+    public static async Task CaptureStillAsync(this IPage page, string name)
+    {
+        if (ScreenshotDirectory is { } directory)
+        {
+            await page.Mouse.MoveAsync(0, 0);
+            var path = Path.Combine(directory, $"{name}.png");
+            await page.ScreenshotAsync(new() { Path = path, Animations = ScreenshotAnimations.Disabled });
+        }
+    }
+
     /// <summary>Saves the page as <c>NAME.png</c> and <c>NAME-dark.png</c>, if screenshots are wanted.</summary>
     public static async Task CaptureAsync(this IPage page, string name)
     {
-        if (ScreenshotDirectory is not { } directory)
+        if (ScreenshotDirectory is null)
         {
             return;
         }
 
         await Expect(page.Locator(".mud-snackbar")).ToHaveCountAsync(0);
-        await SaveAsync(name);
+        await page.CaptureStillAsync(name);
         await SwitchThemeAsync("dark");
-        await SaveAsync($"{name}-dark");
+        await page.CaptureStillAsync($"{name}-dark");
         await SwitchThemeAsync("light");
-
-        async Task SaveAsync(string file)
-        {
-            await page.Mouse.MoveAsync(0, 0);
-            var path = Path.Combine(directory, $"{file}.png");
-            await page.ScreenshotAsync(new() { Path = path, Animations = ScreenshotAnimations.Disabled });
-        }
 
         async Task SwitchThemeAsync(string theme)
         {

@@ -66,7 +66,7 @@ public class PermissionTests(Chromium chromium)
         foreach (var name in (string[])["teams/shop/lock", $"{Secret}/lock"])
         {
             var lease = await cluster.GrantLeaseAsync();
-            await cluster.SetAsync($"{name}/{lease:x}", name, lease);
+            await cluster.SetAsync($"{name}/{lease:x}", "", lease);
         }
 
         await cluster.RegisterAsync("web", 1);
@@ -184,9 +184,7 @@ public class PermissionTests(Chromium chromium)
         await cluster.PutJsonAsync("kv/rotated", "old secret");
         await cluster.PutJsonAsync("kv/rotated", "new secret");
 
-        await page.GetByText("Use a Consul ACL token").ClickAsync();
-        await page.GetByLabel("Secret ID").FillAsync(Field(token, "SecretID"));
-        await page.Button("Use token").ClickAsync();
+        await page.UseTokenAsync(Field(token, "SecretID"));
         await page.Link("Services").ClickAsync();
         await Expect(page.Locator(".service .label")).ToHaveTextAsync(["web"]);
         await page.Link("Keys").ClickAsync();

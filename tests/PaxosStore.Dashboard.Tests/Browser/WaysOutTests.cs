@@ -252,9 +252,7 @@ public class WaysOutTests(Chromium chromium)
             }
             else if (Token is not null)
             {
-                await page.GetByText("Use a Consul ACL token").ClickAsync();
-                await page.GetByLabel("Secret ID").FillAsync(Token);
-                await page.Button("Use token").ClickAsync();
+                await page.UseTokenAsync(Token);
             }
 
             var seen = new StringBuilder();
