@@ -8,6 +8,13 @@ public sealed class Chromium : IAsyncLifetime
 {
     private const float TimeoutMs = 60_000;
 
+    // Blazor's own script throws these if its connection ends just as it starts or sends. The page then reloads.
+    private static readonly string[] LostConnectionErrors =
+    [
+        "Cannot send data if the connection is not in",
+        "Circuit host not initialized",
+    ];
+
     private IPlaywright? _playwright;
     private IBrowser? _browser;
 
@@ -37,7 +44,7 @@ public sealed class Chromium : IAsyncLifetime
         );
         profile.SetDefaultTimeout(TimeoutMs);
         var problems = new ConcurrentQueue<string>();
-        profile.WebError += (_, error) => problems.Enqueue(error.Error);
+        profile.WebError += (_, error) => Note(!LostConnectionErrors.Any(error.Error.Contains), error.Error);
         profile.Dialog += (_, dialog) =>
         {
             Note(dialog.Type is not ("beforeunload" or "confirm"), $"A script opened a dialog: {dialog.Message}");
