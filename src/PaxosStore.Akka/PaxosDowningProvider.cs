@@ -25,7 +25,10 @@ internal sealed class PaxosDowningProvider : IDowningProvider
         var extension = PaxosStoreExtension.Get(system);
         _settings = DowningSettings.From(system.Settings.Config);
         _work = extension.Work;
-        extension.Sessions.Roster = new RosterStore(extension.Client, extension.ClusterPrefix(system.Name));
+        extension.Sessions.Roster = new RosterStore(extension.Client, extension.ClusterPrefix(system.Name))
+        {
+            FormerLeases = _settings.FormsCluster ? extension.Sessions.Keys.ClusterLeases : [],
+        };
         DowningActorProps = Props.Create<DowningActor>(cluster, extension, _settings).WithDeploy(Deploy.Local);
     }
 

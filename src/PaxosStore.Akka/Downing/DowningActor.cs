@@ -32,6 +32,7 @@ internal sealed class DowningActor : ReceiveActor, IWithTimers
     private string? _joinedVia;
     private bool _isBusy;
     private bool _hasWarned;
+    private bool _hasReportedWait;
 
     public DowningActor(Cluster cluster, PaxosStoreExtension extension, DowningSettings settings)
     {
@@ -193,11 +194,7 @@ internal sealed class DowningActor : ReceiveActor, IWithTimers
             Context.ActorSelection(Self.Path.ToStringWithAddress(AddressOf(name))).Tell(ProbeReply.Request);
         }
 
-        if (plan.Join is { } contact && _joinedVia != _self)
-        {
-            _joinedVia = contact;
-            _cluster.Join(AddressOf(contact));
-        }
+        Join(plan);
 
         // A node that leaves takes itself out of the roster, perhaps before Akka has removed it.
         foreach (
@@ -210,6 +207,31 @@ internal sealed class DowningActor : ReceiveActor, IWithTimers
         }
 
         return plan;
+    }
+
+    private void Join(Plan plan)
+    {
+        if (plan.Join is { } contact && _joinedVia != _self)
+        {
+            if (contact != _joinedVia)
+            {
+                _log.Info(contact == _self ? "Starting a new cluster as {0}." : "Joining the cluster of {0}.", contact);
+            }
+
+            _joinedVia = contact;
+            _cluster.Join(AddressOf(contact));
+        }
+
+        if (plan.Awaited.Count > 0 && _clock.Elapsed >= QuietStart && !_hasReportedWait)
+        {
+            _hasReportedWait = true;
+            _log.Warning(
+                "This node has not joined the recorded nodes [{0}] yet, and starts no second cluster while they may be "
+                    + "alive. Check that it can reach them, and they it. If they are another application, give each its "
+                    + "own akka.paxos-store.key-prefix.",
+                string.Join(", ", plan.Awaited)
+            );
+        }
     }
 
     private Address AddressOf(string node) =>

@@ -6,8 +6,8 @@ namespace PaxosStore.AkkaNet.Downing;
 /// </summary>
 /// <remarks>
 /// A recorded cluster without sessions need not be dead: after an outage, or in a full store, living nodes have none
-/// either. So a node replaces it only on evidence. Either another process now has each of its addresses, or none of
-/// them answers although the store has kept this node's own session for <see cref="DowningSettings.Recovery"/>.
+/// either. So a node replaces it only on evidence. Either a waiting process now has each of its addresses, or none of
+/// its nodes answers although the store has kept this node's own session for <see cref="DowningSettings.Recovery"/>.
 /// </remarks>
 internal sealed class Joiner(string self)
 {
@@ -45,7 +45,7 @@ internal sealed class Joiner(string self)
             .. roster.Survivors.Union(admitted).Union(roster.Caller is { } caller ? [caller] : []).Except([self]),
         ];
         var replies = recorded.ToDictionary(node => node, node => ReplyFrom(now, node));
-        var isAlive = recorded.Any(node => replies[node] is { } reply && (reply.IsMember || reply.Node == node));
+        var isAlive = recorded.Any(node => replies[node]?.Node == node || IsContact(replies[node], reading));
         if (_seen != (roster.Version, session))
         {
             _seen = (roster.Version, session);
@@ -53,7 +53,7 @@ internal sealed class Joiner(string self)
         }
 
         _quietSince = isAlive || session is null || storeReturnedAt > _quietSince ? now : _quietSince;
-        var isGone = replies.Values.All(reply => reply is not null) || now - _quietSince >= DowningSettings.Recovery;
+        var isGone = replies.Values.All(reply => reply is { IsMember: false }) || now - _quietSince >= DowningSettings.Recovery;
         if (!isAlive && isGone && !recorded.Any(reading.Sessions.ContainsKey))
         {
             var replaced = roster.CloseRollCall([self], [.. roster.Survivors.Except([self])]);
@@ -63,8 +63,13 @@ internal sealed class Joiner(string self)
         var others = Array.FindAll(recorded, node => NodeNames.AddressOf(node) != NodeNames.AddressOf(self));
         var isProbeDue = !(now - _probedAt < DowningSettings.CalmInterval);
         _probedAt = isProbeDue ? now : _probedAt;
-        return new Plan { Probe = isProbeDue ? others : [], Join = ChooseContact(now, others, reading) };
+        return new Plan { Probe = isProbeDue ? others : [], Join = ChooseContact(now, others, reading), Awaited = recorded };
     }
+
+    // A member that this store does not know may belong to another deployment, which has got the address of a dead node.
+    private static bool IsContact(ProbeReply? reply, Reading reading) =>
+        reply is { IsMember: true, Node: var node }
+        && (reading.Sessions.ContainsKey(node) || reading.Roster.Survivors.Contains(node));
 
     // This node answers for its own address: whatever had that address before is gone.
     private ProbeReply? ReplyFrom(TimeSpan now, string node)
@@ -79,7 +84,7 @@ internal sealed class Joiner(string self)
     // restarted node while it removes the predecessor, and would itself repeat that request only after ten seconds.
     private string? ChooseContact(TimeSpan now, string[] others, Reading reading)
     {
-        var contacts = Array.FindAll(others, node => ReplyFrom(now, node) is { IsMember: true });
+        var contacts = Array.FindAll(others, node => IsContact(ReplyFrom(now, node), reading));
         if (contacts.Length == 0 && now - _seenSince >= ReplyLife)
         {
             // A node with a session runs, even if it answers no probe.

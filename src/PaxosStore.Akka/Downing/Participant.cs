@@ -236,6 +236,9 @@ internal sealed record Plan
     /// <summary>The node whose cluster to join, which may be this node.</summary>
     public string? Join { get; init; }
 
+    /// <summary>The recorded nodes, while this node can neither join them nor replace them yet.</summary>
+    public IReadOnlyList<string> Awaited { get; init; } = [];
+
     /// <summary>The label to give this node's session, unless the roster has changed since the read.</summary>
     public Admission? Admission { get; init; }
 

@@ -14,6 +14,12 @@ internal sealed class RosterStore(IPaxosStoreClient client, string prefix)
 
     public string Key { get; } = $"{prefix}roster";
 
+    /// <summary>
+    /// The keys that must be gone before the first node of a cluster is admitted. A node that downs itself gives up its
+    /// session's key at once, but its leases only when their actors have stopped.
+    /// </summary>
+    public IReadOnlyList<KeyRange> FormerLeases { get; init; } = [];
+
     /// <summary>Returns the contents of the store, and the condition that the roster is still the same.</summary>
     public async Task<(Reading Reading, Condition IsUnchanged)> ReadAsync(
         TimeSpan now,
@@ -93,11 +99,11 @@ internal sealed class RosterStore(IPaxosStoreClient client, string prefix)
         var (node, session, sponsor) = admission;
 
         // A condition on the values of a range holds only if it does for each key.
-        var isSponsored = sponsor is null
-            ? Condition.Value(KeyRange.Prefix(_sessionPrefix), "")
-            : Condition.Value(_sessionPrefix + sponsor, "", CompareOperator.NotEqual);
+        Condition[] isSponsored = sponsor is null
+            ? [Condition.Value(KeyRange.Prefix(_sessionPrefix), ""), .. FormerLeases.Select(Condition.Missing)]
+            : [Condition.Value(_sessionPrefix + sponsor, "", CompareOperator.NotEqual)];
         return Transaction
-            .If(isUnchanged, isSponsored, Condition.LeaseId(_sessionPrefix + node, session.Id))
+            .If([isUnchanged, .. isSponsored, Condition.LeaseId(_sessionPrefix + node, session.Id)])
             .Then(Operation.Put(_sessionPrefix + node, session.Label, session.Id));
     }
 

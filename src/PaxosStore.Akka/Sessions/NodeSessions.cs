@@ -55,6 +55,8 @@ internal sealed class NodeSessions
     /// <summary>The record of the node's cluster, if the node runs our downing provider.</summary>
     public RosterStore? Roster { get; set; }
 
+    public SessionKeys Keys => _context.Keys;
+
     public IEnumerable<SessionKeeper> All => _keepers.Values;
 
     public int LeaseCount => All.Sum(keeper => keeper.Held?.Keys.Count ?? 0);

@@ -53,6 +53,19 @@ public sealed class FormationTests() : Stories(Timing.Failover(hocon: "akka.paxo
         });
 
     [Fact]
+    public void Another_deployment_at_the_address_of_a_dead_node_is_not_joined() =>
+        WithCluster(minSize: 1, (world, nodes) =>
+        {
+            Array.ForEach(nodes, node => node.IsCrashed = true);
+            var foreign = world.Start(contact: null, nodes[0].Host);
+            foreign.HasStore = false;
+            foreign.Origin = foreign;
+            var next = world.Start(contact: null);
+            world.Run(21 + Soon);
+            Assert.Same(next, next.Origin);
+        });
+
+    [Fact]
     public void A_restarted_node_that_reaches_nobody_starts_no_second_cluster() =>
         WithCluster(minSize: 2, (world, nodes) =>
         {
