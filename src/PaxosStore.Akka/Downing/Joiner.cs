@@ -53,7 +53,8 @@ internal sealed class Joiner(string self)
         }
 
         _quietSince = isAlive || session is null || storeReturnedAt > _quietSince ? now : _quietSince;
-        var isGone = replies.Values.All(reply => reply is { IsMember: false }) || now - _quietSince >= DowningSettings.Recovery;
+        var isGone =
+            replies.Values.All(reply => reply is { IsMember: false }) || now - _quietSince >= DowningSettings.Recovery;
         if (!isAlive && isGone && !recorded.Any(reading.Sessions.ContainsKey))
         {
             var replaced = roster.CloseRollCall([self], [.. roster.Survivors.Except([self])]);
@@ -63,7 +64,12 @@ internal sealed class Joiner(string self)
         var others = Array.FindAll(recorded, node => NodeNames.AddressOf(node) != NodeNames.AddressOf(self));
         var isProbeDue = !(now - _probedAt < DowningSettings.CalmInterval);
         _probedAt = isProbeDue ? now : _probedAt;
-        return new Plan { Probe = isProbeDue ? others : [], Join = ChooseContact(now, others, reading), Awaited = recorded };
+        return new Plan
+        {
+            Probe = isProbeDue ? others : [],
+            Join = ChooseContact(now, others, reading),
+            Awaited = recorded,
+        };
     }
 
     // A member that this store does not know may belong to another deployment, which has got the address of a dead node.

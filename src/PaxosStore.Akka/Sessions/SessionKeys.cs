@@ -24,7 +24,10 @@ internal sealed class SessionKeys(ActorSystem system, string clusterPrefix, stri
 
     /// <summary>The leases of all singletons and shards of the systems with this name.</summary>
     public KeyRange[] ClusterLeases =>
-        [KeyRange.Prefix($"{leasePrefix}{system.Name}-singleton-"), KeyRange.Prefix($"{leasePrefix}{system.Name}-shard-")];
+        [
+            KeyRange.Prefix($"{leasePrefix}{system.Name}-singleton-"),
+            KeyRange.Prefix($"{leasePrefix}{system.Name}-shard-"),
+        ];
 
     /// <summary>Has one key for each node that is in its graceful shutdown.</summary>
     public string StoppingPrefix => $"{clusterPrefix}stopping/";
