@@ -109,6 +109,11 @@ internal sealed class SessionEndpoint(ConsulStore store, ClientNodes nodes, Memb
             return new SessionCreateCommand(session);
         }
 
+        if (isOwn)
+        {
+            await lease.NoteAliveAsync(node.Name, call.Aborted);
+        }
+
         var isLasting = !node.IsImplied && catalog.Records.Node(node.Name) is not null;
         return new SessionCreateCommand(session with { Node = node.Name }, isLasting ? null : node);
     }

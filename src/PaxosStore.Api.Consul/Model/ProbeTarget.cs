@@ -1,5 +1,4 @@
 using System.Net;
-using PaxosStore.Kv.Consul;
 
 namespace PaxosStore.Api.Consul.Model;
 
@@ -11,19 +10,6 @@ internal static class ProbeTarget
         ["127.0.0.0/8", "0.0.0.0/8", "::/127"],
         IPNetwork.Parse
     );
-
-    /// <summary>Returns the host that a probe names, or an empty string.</summary>
-    internal static string HostOf(CheckDefinition definition)
-    {
-        var target = definition
-            .GRPC.Split('/')[0]
-            .IfEmpty(definition.TCP)
-            .IfEmpty(definition.UDP)
-            .IfEmpty(definition.H2PING);
-        return definition.Kind == CheckKind.Http
-            ? ProbeUrl.HostOf(definition.HTTP)
-            : target[..Math.Max(target.LastIndexOf(':'), 0)].Trim('[', ']');
-    }
 
     /// <summary>A loopback target refers to the client's host, where a Consul agent would have run the check.</summary>
     internal static bool MeansOwnNode(string host) =>

@@ -33,9 +33,6 @@ internal static partial class ProbeUrl
         return Parse(next.AbsoluteUri);
     }
 
-    /// <summary>Returns the host as it is written, or an empty string if there is none.</summary>
-    internal static string HostOf(string text) => Parts().Match(text.Trim()).Groups["host"].Value.Trim('[', ']');
-
     /// <summary>Go takes any host in brackets, as Fabio writes its own, and ends a password at the last @.</summary>
     private static string FormatOrigin(Match parts)
     {

@@ -67,33 +67,23 @@ internal sealed class ClientNode(
             RejectLease(check.Id);
         }
 
-        var left = service is null ? [] : HostOwnership.FindFormerPlaces(catalog.Records, service, checks).ToList();
+        // The same ID on another host may be this instance before a move, or its twin, as with Spring's web-8080.
+        // Nothing tells them apart, so that entry stays.
         var command = new CatalogRegisterCommand(node, KeepsNode: true, service, checks, true, replacesChecks);
         await lease.CoverAsync(Name, () => store.ExecuteAsync(call, command), call.Aborted);
-        foreach (var former in left)
-        {
-            // The read fails the transaction if this instance is gone. Two that register at the same time would
-            // otherwise remove each other.
-            await store.ExecuteAsync(
-                call,
-                new CatalogTxnCommand([
-                    new CatalogOp(ConsulVerb.Get, Index: 0, service!),
-                    new CatalogOp(ConsulVerb.DeleteCas, former.ModRevision, former.Record),
-                ])
-            );
-        }
+        await lease.NoteAliveAsync(Name, call.Aborted);
     }
 
-    public async Task RemoveServiceAsync(string id)
+    public Task RemoveServiceAsync(string id)
     {
-        var service = FindService(id, Access.Write) ?? FindMovedService(id);
-        var left = service is null ? [] : HostOwnership.FindFormerPlaces(catalog.Records, service, checks: []).ToList();
-        await ExecuteAsync(new CatalogDeregisterCommand(service?.Node ?? Name, ServiceId: id, CheckId: ""));
-        foreach (var former in left)
+        if (FindService(id, Access.Write) is null)
         {
-            var removal = new CatalogOp(ConsulVerb.DeleteCas, former.ModRevision, former.Record);
-            await store.ExecuteAsync(call, new CatalogTxnCommand([removal]));
+            RejectIfElsewhere("service", id, other =>
+                catalog.Records.Service(other, id) is { } found && catalog.CanRead(found.Record)
+            );
         }
+
+        return ExecuteAsync(new CatalogDeregisterCommand(Name, ServiceId: id, CheckId: ""));
     }
 
     public Task RemoveCheckAsync(string id)
@@ -102,13 +92,9 @@ internal sealed class ClientNode(
         var check = FindCheck(id);
         if (check is null)
         {
-            var others = FindOtherNodes(other =>
+            RejectIfElsewhere("check", id, other =>
                 catalog.Records.Check(other, id) is { } found && catalog.CanRead(found.Record)
             );
-            if (others.Length > 0)
-            {
-                throw RegisteredElsewhere("check", id);
-            }
         }
         else if (check.ServiceId.Length > 0)
         {
@@ -124,6 +110,7 @@ internal sealed class ClientNode(
         var written = outputs.Choose(catalog.Records, stored.Record, status, output);
         await ExecuteAsync(new CheckStatusCommand(Name, id, status, written, Definition: 0));
         outputs.Remember(stored, output);
+        await lease.NoteAliveAsync(Name, call.Aborted);
     }
 
     private bool IsShown(CatalogCheck check) =>
@@ -160,42 +147,18 @@ internal sealed class ClientNode(
         }
     }
 
-    /// <summary>Returns the service that the client has registered from another address, or null.</summary>
-    private CatalogService? FindMovedService(string id)
-    {
-        var others = FindOtherNodes(other =>
-            catalog.Records.Service(other, id) is { } found && catalog.CanRead(found.Record)
-        );
-        if (others.Length == 0)
-        {
-            return null;
-        }
-
-        var service = catalog.Records.Service(others[0], id)!.Record;
-        if (others.Length > 1 || !HostOwnership.IsUnclaimed(catalog.Records, service))
-        {
-            throw RegisteredElsewhere("service", id);
-        }
-
-        catalog.Demand(AclResource.Service, service.Name, Access.Write);
-        return service;
-    }
-
     /// <summary>
-    /// Returns up to two agent nodes that have an ID, because the client may have registered it from a different
-    /// address. If there is none, removing an unknown ID succeeds.
+    /// The client may have registered the ID from a different address, and must not believe that it is gone. If no host
+    /// has it, removing an unknown ID succeeds.
     /// </summary>
-    private string[] FindOtherNodes(Predicate<string> hasId) =>
-        [
-            .. catalog
-                .Records.NodesWhere(other => catalog.IsAgentNode(other) && hasId(other.Name))
-                .Select(other => other.Record.Name)
-                .Take(2),
-        ];
-
-    private ConsulException RegisteredElsewhere(string kind, string id) =>
-        ConsulException.NotFound(
-            $"Unknown {kind} ID \"{id}\" on node \"{Name}\". Another host registered this ID: use "
-                + "/v1/catalog/deregister, or start the servers with --consul-shared-node"
-        );
+    private void RejectIfElsewhere(string kind, string id, Predicate<string> hasId)
+    {
+        if (catalog.Records.NodesWhere(other => catalog.IsAgentNode(other) && hasId(other.Name)).Any())
+        {
+            throw ConsulException.NotFound(
+                $"Unknown {kind} ID \"{id}\" on node \"{Name}\". Another host registered this ID: use "
+                    + "/v1/catalog/deregister, or start the servers with --consul-shared-node"
+            );
+        }
+    }
 }

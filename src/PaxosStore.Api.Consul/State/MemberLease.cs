@@ -16,6 +16,8 @@ namespace PaxosStore.Api.Consul.State;
 /// <remarks>
 /// The lease is the node's <c>serfHealth</c>. Unlike an agent's it is an ordinary TTL check, because the store still
 /// runs the node's other checks. It begins when the node is first stored, so an unused API writes nothing to the log.
+/// When a member is removed, its host may live on. The other members then release the lease: it passes without a TTL,
+/// as on any host without an agent. Deleting it would end the node's sessions.
 /// </remarks>
 internal sealed class MemberLease(IKvStore store, ConsulOptions options, TimeProvider time, ILogger<MemberLease> logger)
     : BackgroundService
@@ -28,6 +30,9 @@ internal sealed class MemberLease(IKvStore store, ConsulOptions options, TimePro
     // Of two concurrent takeovers, the slower one would remove what programs have registered after the faster one.
     private readonly SemaphoreSlim _takeover = new(1);
     private readonly LogThrottle _logThrottle = new(time);
+
+    // The members and the restore for which no lease is left to release. The search reads all nodes.
+    private string? _searched;
 
     public override void Dispose()
     {
@@ -64,6 +69,15 @@ internal sealed class MemberLease(IKvStore store, ConsulOptions options, TimePro
         return result;
     }
 
+    /// <summary>
+    /// Takes a request from a host as proof that it lives. If its member was down before the removal, the lease has
+    /// ended, and the host's services would stay critical for good although their heartbeats succeed.
+    /// </summary>
+    internal Task NoteAliveAsync(string node, CancellationToken aborted) =>
+        FindLease(store.View, node) is { } lease && IsAbandoned(lease)
+            ? TryAsync(node, () => ReleaseAsync(node, aborted))
+            : Task.CompletedTask;
+
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
         while (true)
@@ -77,6 +91,11 @@ internal sealed class MemberLease(IKvStore store, ConsulOptions options, TimePro
             var catalog = new CatalogView(store.View);
             var used = FindLocalMembers().Where(member => catalog.Node(member.Name) is not null);
             await Task.WhenAll(used.Select(member => TryRenewAsync(member, stoppingToken)));
+            if (catalog.Nodes.Any())
+            {
+                await ReleaseAbandonedAsync(stoppingToken);
+            }
+
             await Task.Delay(RenewalInterval, time, stoppingToken);
         }
     }
@@ -102,38 +121,87 @@ internal sealed class MemberLease(IKvStore store, ConsulOptions options, TimePro
         return named.FindAll(member => addresses.Contains(ServerEntries.AddressOf(member)));
     }
 
-    private async Task TryRenewAsync(MemberInfo owner, CancellationToken cancellation)
+    private static CatalogCheck CreateLease(string node, string owner) =>
+        AgentLease.Create(node) with
+        {
+            Kind = CheckKind.Ttl,
+            Definition = $"{DefinitionStart}\"{owner}\"}}",
+        };
+
+    private bool IsAbandoned(CatalogCheck lease) =>
+        Is(lease)
+        && lease.Ttl > TimeSpan.Zero
+        && !store.Status.Members.Any(member => ConsulNames.AreEqual(member.Name, lease.Node));
+
+    /// <summary>A lease that has already ended stays so, because the services of a dead host must not return.</summary>
+    private async Task ReleaseAbandonedAsync(CancellationToken cancellation)
+    {
+        var state = $"{store.View.Cluster.RestoreId} {string.Join(' ', store.Status.Members.Select(m => m.Name))}";
+        if (state != _searched && await TryAsync("of a removed member", ReleaseAllAsync))
+        {
+            _searched = state;
+        }
+
+        async Task ReleaseAllAsync()
+        {
+            var view = await store.ReadAsync(ReadConsistency.Linearizable, cancellation);
+            var abandoned = new CatalogView(view).NodesWhere(node =>
+                FindLease(view, node.Name) is { Status: CheckStatus.Passing } lease && IsAbandoned(lease)
+            );
+            await Task.WhenAll(abandoned.Select(node => ReleaseAsync(node.Record.Name, cancellation)));
+        }
+    }
+
+    private async Task ReleaseAsync(string name, CancellationToken cancellation)
+    {
+        // A full store takes only the renewal, which keeps the host's services until the next attempt.
+        var released = CreateLease(name, owner: "") with { Ttl = TimeSpan.Zero };
+        await ExecuteAsync(RenewalOf(released), cancellation);
+        if (new CatalogView(store.View).Node(name)?.Record is { } node)
+        {
+            await ExecuteAsync(RegistrationOf(node, released), cancellation);
+        }
+    }
+
+    private static CheckStatusCommand RenewalOf(CatalogCheck lease) =>
+        new(lease.Node, lease.Id, lease.Status, lease.Output, Definition: 0);
+
+    private static CatalogRegisterCommand RegistrationOf(CatalogNode node, CatalogCheck lease) =>
+        new(node, KeepsNode: true, Service: null, [lease], KeepsStatus: false, ReplacesChecks: false);
+
+    private Task<bool> TryRenewAsync(MemberInfo owner, CancellationToken cancellation) =>
+        TryAsync(owner.Name, () => RenewAsync(owner, cancellation));
+
+    private async Task<bool> TryAsync(string node, Func<Task> renew)
     {
         try
         {
-            await RenewAsync(owner, cancellation);
+            await renew();
+            return true;
         }
         catch (KvException e)
         {
             // The next renewal tries again. A client's write has succeeded all the same.
-            if (_logThrottle.ShouldLog(owner.Name))
+            if (_logThrottle.ShouldLog(node))
             {
-                logger.NodeLeaseNotRenewed(owner.Name, e.Code);
+                logger.NodeLeaseNotRenewed(node, e.Code);
             }
+
+            return false;
         }
     }
 
     private async Task RenewAsync(MemberInfo owner, CancellationToken cancellation)
     {
         // A member that has lost its data directory returns with another ID.
-        var own = AgentLease.Create(owner.Name) with
-        {
-            Kind = CheckKind.Ttl,
-            Definition = $"{DefinitionStart}\"{owner.Id:x}\"}}",
-        };
+        var own = CreateLease(owner.Name, $"{owner.Id:x}");
         var stored = FindLease(await store.ReadAsync(ReadConsistency.Linearizable, cancellation), owner.Name);
 
         // A lease that still runs under another ID comes from a restore, which must keep the node's services. Renew it
         // before its owner changes, because a full store takes only the renewal.
         if (stored is not null && Is(stored) && (stored.Definition == own.Definition || stored.Status == own.Status))
         {
-            var renewal = new CheckStatusCommand(own.Node, own.Id, own.Status, own.Output, Definition: 0);
-            await ExecuteAsync(renewal, cancellation);
+            await ExecuteAsync(RenewalOf(own), cancellation);
         }
 
         if (NeedsTakeover(stored, own))
@@ -162,10 +230,7 @@ internal sealed class MemberLease(IKvStore store, ConsulOptions options, TimePro
                 await HostOwnership.ClearNodeAsync(catalog, stored, command => ExecuteAsync(command, cancellation));
             }
 
-            await ExecuteAsync(
-                new CatalogRegisterCommand(node, KeepsNode: true, null, [own], KeepsStatus: false, false),
-                cancellation
-            );
+            await ExecuteAsync(RegistrationOf(node, own), cancellation);
         }
         finally
         {

@@ -358,18 +358,6 @@ public sealed class CatalogView(KvView view, CatalogIndex? index = null)
             );
     }
 
-    /// <summary>Returns the instances of a service that have an ID. It decodes no others.</summary>
-    public IEnumerable<Recorded<CatalogService>> Instances(string service, string id)
-    {
-        var prefix = CatalogKeys.Of(CatalogKeys.Instances, service);
-        var suffix = CatalogKeys.Append([0], id);
-        return view.Under(prefix)
-            .Where(version => version.Key.AsSpan().EndsWith(suffix))
-            .Select(version =>
-                Find(CatalogKeys.FromIndexKey(version.Key, prefix, CatalogKeys.Services), CatalogService.Read)!
-            );
-    }
-
     /// <summary>Returns the instances of a service on one node.</summary>
     public IEnumerable<Recorded<CatalogService>> InstancesOn(string node, string service)
     {

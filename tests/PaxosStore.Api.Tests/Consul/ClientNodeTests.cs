@@ -4,7 +4,6 @@ using PaxosStore.Api.Consul.Model;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Primitives;
-using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Api.Tests.Consul;
 
@@ -75,45 +74,19 @@ public class ClientNodeTests : ConsulTestBase
     }
 
     [Theory]
-    [InlineData("", "10.0.0.8")]
-    [InlineData("'HTTP':'http://web-1:80/','Interval':'1h'", "10.0.0.8")]
-    [InlineData("'TCP':'web-1:80','Interval':'1h'", "10.0.0.8")]
-    [InlineData("'HTTP':'http://localhost:80/','Interval':'1h'", "10.0.0.7 10.0.0.8")]
-    [InlineData("'GRPC':':80/a:b','Interval':'1h'", "10.0.0.7 10.0.0.8")]
-    [InlineData("'TCP':'$own:80','Interval':'1h'", "10.0.0.7 10.0.0.8")]
-    [InlineData("'TTL':'1h'", "10.0.0.7 10.0.0.8")]
-    public async Task An_instance_moves_with_its_ID_unless_a_check_vouches_for_its_former_host(
-        string check,
-        string expected
-    )
+    [InlineData("")]
+    [InlineData("'HTTP':'http://web-1:80/','Interval':'1h'")]
+    [InlineData("'TTL':'1h'")]
+    public async Task No_host_removes_the_instance_of_another_that_has_the_same_ID(string check)
     {
         var request = Register + $"{{'ID':'web-1','Name':'web','Check':{{{check}}}}}".Replace('\'', '"');
-        await Client.OkAsync(
-            """PUT catalog/register {"Node":"ext","Address":"x","Service":{"ID":"web-1","Service":"web"}}"""
-        );
+        await A.OkAsync(request);
+        await B.OkAsync(request);
+        Assert.Equal(["10.0.0.7", "10.0.0.8"], await InstancesAsync("Address"));
 
-        await A.OkAsync(request.Replace("$own", "10.0.0.7", StringComparison.Ordinal));
-        await B.OkAsync(request.Replace("$own", "10.0.0.8", StringComparison.Ordinal));
-
-        Assert.Equal("x " + expected, string.Join(' ', await InstancesAsync("Address")));
-    }
-
-    [Fact]
-    public async Task A_moved_client_deregisters_what_it_has_left_at_its_former_address()
-    {
-        await A.OkAsync(Register + """{"ID":"web-1","Name":"web"}""");
         await B.OkAsync("PUT agent/service/deregister/web-1");
-        Assert.Empty(await InstancesAsync("Address"));
-
-        const string Beating = Register + """{"ID":"web-1","Name":"web","Check":{"TTL":"1m","Status":"passing"}}""";
-        await A.OkAsync(Beating);
-        await B.OkAsync(Beating);
-        Host.Store.TimeJump = TimeSpan.FromMinutes(2);
-        await Poll.UntilAsync("the TTLs have ended", async () =>
-            (await Client.OkAsync("GET health/service/web?passing")).Body == "[]"
-        );
-        await B.OkAsync("PUT agent/service/deregister/web-1");
-        Assert.Empty(await InstancesAsync("Address"));
+        await B.FailsAsync("PUT agent/service/deregister/web-1", 404, "/v1/catalog/deregister");
+        Assert.Equal(["10.0.0.7"], await InstancesAsync("Address"));
     }
 
     [Fact]

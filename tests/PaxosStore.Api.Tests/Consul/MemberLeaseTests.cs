@@ -86,6 +86,41 @@ public sealed class MemberLeaseTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task The_host_of_a_removed_member_keeps_its_services_and_locks_until_it_is_forced_to_leave()
+    {
+        var far = await StartFarHostAsync();
+        var session = (await far.OkAsync("PUT session/create")).Json["ID"];
+        await far.OkAsync($"PUT kv/lock?acquire={session}");
+        await _host.Services.GetRequiredService<MemberLease>().StartAsync(default);
+
+        RemoveFarMember();
+
+        await Poll.UntilAsync("the lease has no end", () => FindFarDeadline() is null);
+        Assert.Equal(["far"], await ListHealthyAsync());
+        Assert.Equal([$"{session}"], (await far.OkAsync("GET kv/lock")).Column("Session"));
+        await Local.OkAsync("PUT agent/force-leave/far");
+        Assert.Empty(await ListHealthyAsync());
+    }
+
+    [Theory]
+    [InlineData("PUT agent/check/pass/service:web")]
+    [InlineData("PUT session/create")]
+    [InlineData(RegisterWeb)]
+    public async Task The_services_of_a_member_that_was_down_at_its_removal_return_when_their_host_calls(string request)
+    {
+        var far = await StartFarHostAsync();
+        await ExpireAsync();
+        RemoveFarMember();
+        await Local.FailsAsync("""PUT session/create {"Node":"far"}""", 500, "critical");
+        Assert.Empty(await ListHealthyAsync());
+
+        await far.OkAsync(request);
+
+        Assert.Equal(["far"], await ListHealthyAsync());
+        Assert.Null(FindFarDeadline());
+    }
+
+    [Fact]
     public async Task The_lease_is_no_check_of_the_hosts_programs()
     {
         await Local.OkAsync(RegisterWeb);
@@ -95,6 +130,26 @@ public sealed class MemberLeaseTests : IAsyncLifetime
         await Local.FailsAsync("PUT agent/check/fail/serfHealth", 500, "does not have associated TTL");
         await Local.FailsAsync("PUT agent/check/deregister/serfHealth", 400, "belongs to the agent");
         await Local.FailsAsync("""PUT agent/check/register {"Name":"serfHealth","TTL":"1h"}""", 400, "belongs to");
+    }
+
+    /// <summary>Adds a member on another host, with a service and the lease that it would have written.</summary>
+    private async Task<ConsulClient> StartFarHostAsync()
+    {
+        _host.Store.Members = [.. _host.Store.Members, new(3, "far", ["http://10.0.0.7:2380"], [], IsNonVoting: false)];
+        var far = Local.From("10.0.0.7");
+        await far.OkAsync(ConsulTestBase.Register + """{"Name":"web","Check":{"TTL":"1h","Status":"passing"}}""");
+        var node = new CatalogView(_host.Store.View).Node("far")!.Record;
+        var lease = AgentLease.Create("far") with { Kind = CheckKind.Ttl, Definition = """{"Member":"3"}""" };
+        await _host.Store.ExecuteAsync(new CatalogRegisterCommand(node, true, null, [lease], false, false), default);
+        return far;
+    }
+
+    private void RemoveFarMember() => _host.Store.Members = [_host.Store.Members[0]];
+
+    private TimeSpan? FindFarDeadline()
+    {
+        var catalog = new CatalogView(_host.Store.View);
+        return catalog.GetDeadline(catalog.Check("far", CatalogCheck.NodeAlive)!.Record);
     }
 
     private async Task<string[]> ListHealthyAsync() =>
