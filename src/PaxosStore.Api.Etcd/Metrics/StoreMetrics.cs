@@ -105,27 +105,27 @@ internal sealed class StoreMetrics(Meter meter, IKvStore store, EtcdApiOptions o
     private void State(string name, string description, Func<KvView, double> observe) =>
         meter.Gauge(name, description, () => store.HasState ? observe(store.View) : null);
 
+    /// <summary>
+    /// A quota is known by its row in <c>paxosctl quota list</c>. Anybody may read the metrics, and only root may learn
+    /// prefixes and users. A hash would not hide a name that is easy to guess.
+    /// </summary>
     private void Prefixes(string name, string description, Func<PrefixUsage, Footprint> observe)
     {
         meter.CreateObservableGauge(name, Observe, description: description);
 
         IEnumerable<Measurement<long>> Observe()
         {
+            var row = 0;
             foreach (var usage in store.HasState ? store.View.MeasureQuotas() : [])
             {
-                yield return Measure(usage.Quota, "storage", observe(usage).Bytes);
-                yield return Measure(usage.Quota, "memory", observe(usage).MemoryBytes);
+                row++;
+                yield return Measure(row, "storage", observe(usage).Bytes);
+                yield return Measure(row, "memory", observe(usage).MemoryBytes);
             }
         }
 
-        static Measurement<long> Measure(PrefixQuota quota, string resource, long bytes) =>
-            new(
-                bytes,
-                new("application", quota.Application),
-                new("prefix", quota.Prefix),
-                new("resource", resource),
-                new("space", quota.Space == KeySpace.Znodes ? "znodes" : "keys")
-            );
+        static Measurement<long> Measure(int row, string resource, long bytes) =>
+            new(bytes, new("quota", $"{row}"), new("resource", resource));
     }
 
     private void Peers(string name, string description, Func<Kv.MemberInfo, bool> isSet)

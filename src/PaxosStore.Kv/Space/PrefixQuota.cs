@@ -7,7 +7,7 @@ namespace PaxosStore.Kv.Space;
 /// <param name="Space"><see cref="KeySpace.User"/>, which also holds Consul's keys, or the znodes.</param>
 /// <param name="Prefix">The prefix of the keys, or the path of the znode.</param>
 /// <param name="Application">
-/// The name that warnings and metrics show, and that of the user who always gets some leases. It may be empty.
+/// The name that warnings show, and that of the user who always gets some leases. It may be empty.
 /// </param>
 /// <param name="Limit">The most that the keys may take of the store's bytes and of its memory.</param>
 public sealed record PrefixQuota(KeySpace Space, string Prefix, string Application, Footprint Limit)

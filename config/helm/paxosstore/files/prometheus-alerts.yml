@@ -133,14 +133,14 @@ groups:
 
       - alert: paxosstorePrefixQuotaLowSpace
         expr: |
-          max by (job, application, space, prefix, resource) (
+          max by (job, quota, resource) (
             100 * paxosstore_prefix_used_bytes / paxosstore_prefix_quota_bytes
           ) > 80
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: An application has nearly used up its quota.
-          description: 'The application {{ $labels.application }} takes {{ $value }} % of the {{ $labels.resource }} quota of {{ $labels.prefix }} in {{ $labels.job }}; at 100 % its writes are refused. Run paxosctl quota set, or delete keys that it no longer uses.'
+          description: 'The prefix in row {{ $labels.quota }} of paxosctl quota list takes {{ $value }} % of its {{ $labels.resource }} quota in {{ $labels.job }}; at 100 % its writes are refused. Run paxosctl quota set, or delete keys that are no longer used.'
 
       # The checks flush and backup have rules of their own, and the findings of access may be intended.
       - alert: paxosstoreProblem

@@ -226,7 +226,7 @@ public sealed class PageTests : IAsyncLifetime
     [Fact]
     public async Task Each_of_a_hundred_quotas_has_metrics_until_it_is_removed()
     {
-        const string labels = "{application=\"shop\",prefix=\"99/\",resource=\"storage\",space=\"keys\"}";
+        const string labels = "{quota=\"100\",resource=\"storage\"}";
         for (var i = 0; i < 100; i++)
         {
             await _api.Client.Quotas.SetAsync(
@@ -244,6 +244,8 @@ public sealed class PageTests : IAsyncLifetime
         var metrics = await MetricsAsync();
         Assert.Equal(205, metrics["paxosstore_prefix_used_bytes" + labels]);
         Assert.Equal(900, metrics["paxosstore_prefix_quota_bytes" + labels]);
+        Assert.Equal("99/", (await _api.Client.Quotas.ListAsync(new())).Usages[99].Quota.Prefix);
+        Assert.DoesNotMatch("shop|99/", (await _http.GetAsync("/metrics")).Body);
 
         await _api.Client.Quotas.RemoveAsync(new() { Prefix = "99/" });
         Assert.DoesNotContain("paxosstore_prefix_used_bytes" + labels, (await MetricsAsync()).Keys);
