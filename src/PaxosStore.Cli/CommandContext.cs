@@ -28,7 +28,10 @@ internal sealed class CommandContext : IDisposable
         _config = new(ReadClientConfig);
         Terminal = terminal;
         Cancellation = cancellation;
-        Output = new Printer(terminal, parsed.GetResult(CommonOptions.WriteOut)?.Tokens is [{ Value: "json" }]);
+        Output = new Printer(terminal, parsed.GetResult(CommonOptions.WriteOut)?.Tokens is [{ Value: "json" }])
+        {
+            Arguments = [.. parsed.Tokens.Select(token => token.Value)],
+        };
         Prompts = new Prompts(terminal, cancellation);
         Cluster = new ClusterAccess(this);
     }

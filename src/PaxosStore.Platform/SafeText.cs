@@ -8,8 +8,17 @@ namespace PaxosStore.Platform;
 /// <summary>Makes a user's text safe for shells, terminals and logs.</summary>
 public static partial class SafeText
 {
-    /// <summary>Quotes a word for a POSIX shell, if it needs quotes.</summary>
+    /// <summary>
+    /// Quotes a word of a command that a message shows. A message escapes control characters, and a shell reads such
+    /// escapes only in <c>$'...'</c>.
+    /// </summary>
     public static string Quote(string word) =>
+        word.EnumerateRunes().Any(IsControl)
+            ? $"$'{Escape(Encoding.UTF8.GetBytes(word), kept: "", reserved: @"'\")}'"
+            : QuoteVerbatim(word);
+
+    /// <summary>Quotes a word that a POSIX shell gets directly, if it needs quotes.</summary>
+    public static string QuoteVerbatim(string word) =>
         PlainWordRegex().IsMatch(word) ? word : $"'{word.Replace("'", @"'\''", StringComparison.Ordinal)}'";
 
     /// <inheritdoc cref="Escape(ReadOnlySpan{byte}, bool)"/>

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Text.Json;
 using Google.Protobuf;
 using PaxosStore.Kv.Keys;
@@ -52,6 +53,37 @@ public sealed class HistoryTests : IAsyncLifetime
         Assert.Equal(["app", "app-x/a", "app/a", "app2"], (await RunAsync("get app --prefix --keys-only")).Lines);
         Assert.Equal("good", (await client.DoAsync(ZkRequest.Exists("/app2"), ZkRequest.GetData("/app"))).Data);
         Assert.Equal(ZkError.NoNode, (await client.AskAsync(ZkRequest.Exists("/app/a"))).Error);
+    }
+
+    [Theory]
+    [InlineData("a\nb/")]
+    [InlineData("a\r\nb\rc\n")]
+    [InlineData("\e[2Ja\t'a\\n$HOME\u202e\u0085/")]
+    public async Task A_shell_reads_the_printed_undo_of_a_name_with_control_characters(string prefix)
+    {
+        (await Run.Async(_api, "put", prefix + "key", "value")).AssertSuccess();
+        var undo = (await Run.Async(_api, "del", prefix, "--prefix")).Error["to undo this: paxosctl ".Length..];
+
+        using var shell = Process.Start(
+            new ProcessStartInfo("bash", ["-c", $@"printf '%s\0' {undo}"]) { RedirectStandardOutput = true }
+        )!;
+        var words = (await shell.StandardOutput.ReadToEndAsync()).Split('\0')[..^1];
+        (await Run.Async(_api, [.. words, "--yes"])).AssertSuccess();
+
+        Assert.Equal("value", (await Run.Async(_api, "get", prefix + "key")).Output);
+    }
+
+    [Theory]
+    [InlineData("a\nerror: b", @"a\nerror: b")]
+    [InlineData("a\r\nb", @"a\x0d\nb")]
+    [InlineData("a\rb\u2028", @"a\x0db\xe2\x80\xa8")]
+    public async Task A_name_adds_no_line_to_a_message(string name, string shown)
+    {
+        var added = await Run.Async(_api, "role", "add", name);
+        var missing = await Run.Async(_api, "get", name);
+
+        Assert.Contains(shown, Assert.Single(added.Lines), StringComparison.Ordinal);
+        Assert.Contains(shown, missing.Error, StringComparison.Ordinal);
     }
 
     [Fact]

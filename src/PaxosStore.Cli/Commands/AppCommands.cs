@@ -54,7 +54,9 @@ internal static class AppCommands
         var (quota, old) = await QuotaCommands.PlanAsync(context, name);
         if (old is { Application: not "" } && old.Application != name)
         {
-            throw new CtlException($"{old.Prefix} belongs to the application {old.Application}: choose another prefix");
+            throw new CtlException(
+                SafeText.Escape($"{old.Prefix} belongs to the application {old.Application}: choose another prefix")
+            );
         }
 
         // All checks precede the first change, and the user comes last, so an interrupted command can be run again.

@@ -89,8 +89,8 @@ internal static class QuotaCommands
         if (quotas.Find(other => other != old && other.Overlaps(quota)) is { } overlapped)
         {
             throw new CtlException(
-                $"{prefix} overlaps {overlapped.Prefix}, which has a quota, and a key can count against only one: "
-                    + "choose another prefix, or run 'paxosctl quota remove' first"
+                $"{prefix} overlaps {SafeText.Escape(overlapped.Prefix)}, which has a quota, and a key can count "
+                    + "against only one: choose another prefix, or run 'paxosctl quota remove' first"
             );
         }
 

@@ -76,7 +76,9 @@ internal static class UserCommands
         }
 
         var granted =
-            roles.Length == 0 ? "no role" : $"the role{(roles.Length > 1 ? "s" : "")} {string.Join(", ", roles)}";
+            roles.Length == 0
+                ? "no role"
+                : $"the role{(roles.Length > 1 ? "s" : "")} {SafeText.Escape(string.Join(", ", roles))}";
         context.Output.Result($"added the user {user} with {granted}", new UserRow(user, roles));
         return Ctl.Success;
     }

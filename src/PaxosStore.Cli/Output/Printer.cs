@@ -37,11 +37,13 @@ internal sealed class Printer(Terminal terminal, bool isJson)
 
     internal bool IsTerminal => terminal.Width is not null;
 
-    /// <summary>Writes a line to standard error.</summary>
-    internal void Warn(string text) =>
-        terminal.Error.WriteLine(SafeText.Escape(text.ReplaceLineEndings("\n"), keepLines: true));
+    /// <summary>Gets the command's arguments. A message that repeats one shows its line feeds as <c>\n</c>.</summary>
+    internal IReadOnlyList<string> Arguments { get; init; } = [];
 
-    internal void Line(string text) => Write(SafeText.Escape(text.ReplaceLineEndings("\n"), keepLines: true) + "\n");
+    /// <summary>Writes a line to standard error.</summary>
+    internal void Warn(string text) => terminal.Error.WriteLine(Escape(text));
+
+    internal void Line(string text) => Write(Escape(text) + "\n");
 
     /// <summary>Empties the terminal, for the next frame of a live table.</summary>
     internal void ClearScreen() => Write("\e[H\e[2J");
@@ -134,6 +136,17 @@ internal sealed class Printer(Terminal terminal, bool isJson)
         using var text = new StringWriter();
         CreateConsole(text, width).Write(widget);
         Write(string.Join('\n', TakeLines(text)) + "\n");
+    }
+
+    /// <summary>A message may have lines of its own, but a name must not add one that looks like ours.</summary>
+    private string Escape(string text)
+    {
+        foreach (var argument in Arguments.Where(word => word.Contains('\n')).OrderByDescending(word => word.Length))
+        {
+            text = text.Replace(argument, SafeText.Escape(argument), StringComparison.Ordinal);
+        }
+
+        return SafeText.Escape(text.Replace("\r\n", "\n", StringComparison.Ordinal), keepLines: true);
     }
 
     private static string[] TakeLines(StringWriter text)

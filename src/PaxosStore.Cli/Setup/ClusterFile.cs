@@ -123,7 +123,7 @@ internal sealed record ClusterFile(string SshUser, List<HostSpec> Hosts)
         var values = ReadTexts(section);
         if (section.GetValueOrDefault("flags")?.GetStringList() is [_, ..] arguments)
         {
-            values["flags"] = string.Join(' ', arguments.Select(argument => SafeText.Quote(argument ?? "")));
+            values["flags"] = string.Join(' ', arguments.Select(argument => SafeText.QuoteVerbatim(argument ?? "")));
         }
 
         var address = TakeAddress(node, values);

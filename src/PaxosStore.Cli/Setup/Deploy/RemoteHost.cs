@@ -110,7 +110,7 @@ internal sealed class RemoteHost(string user, string address, string service, Ca
     private Process Start(string[] action)
     {
         string[] words = ["sh", "-c", Script, "host.sh", service, .. action];
-        var command = (user == "root" ? "" : "sudo -n ") + string.Join(' ', words.Select(SafeText.Quote));
+        var command = (user == "root" ? "" : "sudo -n ") + string.Join(' ', words.Select(SafeText.QuoteVerbatim));
         string[] options = ["-T", "-oBatchMode=yes", "-oConnectTimeout=10", "-oServerAliveInterval=10"];
         try
         {
