@@ -36,9 +36,16 @@ internal sealed class ApiReporter(
             _summary = summary = new Summary(now, Summarize(now));
         }
 
+        // A deploy judges a restarted member by its first status with a state. So what shows a wrong option is never
+        // taken from the summary, which may be older than that state.
         return status with
         {
-            Apis = summary.Apis with { LastSeen = users.Count == 0 ? null : activity.Find(users) },
+            Apis = summary.Apis with
+            {
+                LacksDefaultToken = LacksDefaultToken(),
+                BlockedPorts = [.. blocked.All],
+                LastSeen = users.Count == 0 ? null : activity.Find(users),
+            },
             ClientTls = ports.FirstOrDefault()?.GetStatus(),
             Certificates =
             [
@@ -80,10 +87,9 @@ internal sealed class ApiReporter(
         return new ServingStatus(
             options.Value.ServedApis,
             [.. options.Value.TakeOverUrls.Select(url => url.OriginalString)],
-            [.. blocked.All]
+            BlockedPorts: []
         )
         {
-            LacksDefaultToken = LacksDefaultToken(),
             Refusals = refusals.GetRecent(),
             Lockouts = monitor.SignIns.FindLockouts(),
             RequestsPerSecond = Math.Round(rows.Sum(row => row.Counts.Requests) / seconds, 2),

@@ -1,6 +1,9 @@
 using Grpc.Core;
 using PaxosStore.Diagnostics;
 using PaxosStore.Kv;
+using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Users;
 using PaxosStore.Platform;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
@@ -16,6 +19,29 @@ public sealed class HealthTests : IAsyncLifetime
     public async Task InitializeAsync() => _api = await ApiHost.StartAsync();
 
     public async Task DisposeAsync() => await _api.DisposeAsync();
+
+    [Fact]
+    public async Task The_first_status_with_a_state_shows_an_unknown_default_token()
+    {
+        await using var api = await ApiHost.StartAsync(common: options => options.DefaultToken = "unknown");
+        KvCommand[] commands =
+        [
+            new UserAddCommand("root", null),
+            new UserRoleCommand("root", "root", Grant: true),
+            new AuthSwitchCommand(true),
+            new ApiSwitchCommand(ClientApi.Consul, Close: true),
+        ];
+        foreach (var command in commands)
+        {
+            await api.Store.ExecuteAsync(command with { Caller = Caller.Member }, default);
+        }
+
+        api.Store.IsReading = true;
+        Assert.False(api.Store.Observe().Own.Apis!.LacksDefaultToken);
+        api.Store.IsReading = false;
+
+        Assert.True(api.Store.Observe().Own.Apis!.LacksDefaultToken);
+    }
 
     [Fact]
     public async Task The_metrics_show_the_status_and_count_the_problems()

@@ -64,15 +64,14 @@ public partial class OperationsDocumentTests
         await runner.FollowAsync("enable-consul");
 
         // The default token of a member must not take the place of root's certificate. Only the migration creates
-        // that token. Deploy restarts the member with it, and fails if the member has reported the problem by then.
+        // that token. Deploy restarts the member with it, and stops at the problem.
         await runner.ShellAsync(
             $"""
             echo {DefaultToken} >default.token
             echo 'members.n1.consul-default-token-file = /etc/paxosstore/default.token' >>cluster.conf
-            (paxosctl deploy --yes 2>&1 || true) | grep -E '^done|at n1, whose default token'
             """
         );
-        await runner.ShellAsync(AwaitUnknownToken);
+        await runner.AssertFailsAsync("paxosctl deploy --yes", "at n1, whose default token");
         await runner.ShellAsync($"export {{PAXOSCTL_SOURCE,AGENT}}_TOKEN={AdminToken} DEFAULT_TOKEN={DefaultToken}");
         await runner.FollowAsync("plan-consul");
         var plan = await runner.ShellAsync($"{runner.TextOf("plan-consul")} 2>&1");
@@ -105,6 +104,14 @@ public partial class OperationsDocumentTests
             """,
             N4
         );
+
+        // A new agent that would refuse the files does not take the place of the running one.
+        const string AgentProcess = "systemctl show --value --property MainPID paxosstore-agent";
+        var running = await runner.ShellAsync(AgentProcess, N4);
+        await runner.ShellAsync("echo '{' >/etc/consul.d/cut.json; touch /etc/paxosstore-agent/.deployed/restart", N4);
+        await runner.AssertFailsAsync("paxosctl deploy --yes", "nothing was stopped");
+        Assert.Equal(running, await runner.ShellAsync(AgentProcess, N4));
+        await runner.ShellAsync("rm /etc/consul.d/cut.json /etc/paxosstore-agent/.deployed/restart", N4);
 
         // A certificate signs in only on request, and never for the clients of a proxy or an agent.
         const string Put = $"""

@@ -170,7 +170,12 @@ internal sealed class Deployment(CommandContext context, ClusterDirectory direct
             var cluster = await DiagnoseAsync();
             var member = DeployPlanner.FindMember(cluster, host);
             List<string> harms = [.. FindNewProblems(cluster).Select(found => found.Message)];
-            if (HadRoot && !AllowsLockout && member is not null)
+            if (member is null || !Answers.Any(a => a.Seen?.Own is { State: not null } own && own.Id == member.Id))
+            {
+                // Its peers still have the status from before the restart, or one without the state.
+                harms.Add($"{host.Name} does not report its status");
+            }
+            else if (HadRoot && !AllowsLockout)
             {
                 context.Cluster.Reset();
                 var census = await ClientCensus.TakeAsync(context, Answers.Where(a => a.Member?.Id == member.Id));

@@ -217,13 +217,30 @@ restart_member() {
     fail "the service did not start: $(journalctl --unit "$service" --lines 8 --output cat)"
 }
 
-# The unit stops Consul's agent. A host must not be left without either.
-restart_agent() {
+# A restart stops the running agent first, and after an upgrade there is no Consul to fall back on.
+validate_agent() {
   mkdir -p /etc/consul.d
   ! getent group consul >/dev/null || usermod --append --groups consul "$service"
-  consul=$(systemctl is-active consul || true) seconds=0
-  systemctl restart "$service" || seconds=20
-  until show StatusText | grep -q ^serving; do
+
+  # A rollback may install a release without this flag.
+  paxosstore agent --help | grep -q -e --validate || return 0
+
+  # Like systemd, xargs splits the flags at their quotes, and expands nothing.
+  user=$(show User)
+  # shellcheck source=/dev/null
+  reason=$(cd / && . "$config/agent.env" && printf %s "$AGENT_FLAGS" |
+    xargs env -i PATH="$PATH" setpriv --reuid "${user:-$service}" --regid "$service" --init-groups \
+      paxosstore agent --validate --data-dir "/var/lib/$service" 2>&1) ||
+    fail "nothing was stopped, because the new agent would not start: ${reason#error: }"
+}
+
+# The unit stops Consul's agent. A host must not be left without either.
+restart_agent() {
+  consul=$(systemctl is-active consul || true) seconds=0 started=true
+
+  # After a failed restart, the status may still be that of the old process.
+  systemctl restart "$service" || started=false seconds=20
+  until $started && show StatusText | grep -q ^serving; do
     if [ $((seconds += 1)) -gt 20 ]; then
       reason=$(show StatusText)
       if [ "$consul" = active ]; then
@@ -238,6 +255,7 @@ restart_agent() {
 }
 
 restart() {
+  [ "$service" = paxosstore ] || validate_agent
   systemctl enable --quiet --no-reload "$service"
   systemctl daemon-reload
   if [ "$service" = paxosstore ]; then restart_member; else restart_agent; fi
