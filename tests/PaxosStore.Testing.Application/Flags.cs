@@ -82,9 +82,12 @@ internal sealed class Flags(string[] arguments)
             akka.WithPaxosFailover(hasTime ? TimeSpan.FromSeconds(seconds) : null);
         }
 
-        new Workload(_values.GetValue("app-shards", 4), !UsesResolver, _values.GetValue<bool>("app-writes")).AddTo(
-            akka
-        );
+        new Workload(
+            _values.GetValue("app-shards", 4),
+            !UsesResolver,
+            _values.GetValue<bool>("app-writes"),
+            _values.GetValue<bool>("app-careless")
+        ).AddTo(akka);
     }
 
     private int Port(string flag) => int.Parse(_values[flag]!, CultureInfo.InvariantCulture);

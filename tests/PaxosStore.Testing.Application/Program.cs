@@ -10,6 +10,8 @@ using PaxosStore.Sql;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Application;
 
+Pauses.Watch();
+
 // A node that is downed stops its host, and with it its member. This loop is the supervisor that starts them again.
 // The process stays, so that the harness can still take every exit for a bug.
 var flags = new Flags(args);

@@ -13,6 +13,8 @@ internal static class FacadeProtocol
     public const string ReachablePath = "/reachable";
 
     public const string DownedLine = "this node was downed, and starts again";
+
+    public const string FencedLine = "the store has refused a write of a former owner";
 }
 
 /// <summary>The message that the application sends to a facade actor.</summary>

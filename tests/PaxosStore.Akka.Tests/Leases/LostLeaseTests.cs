@@ -97,6 +97,42 @@ public sealed class LostLeaseTests : WorkTestKit
     }
 
     [Fact]
+    public async Task A_singleton_a_remembered_entity_and_a_daemon_return_with_the_store()
+    {
+        var node = await StartNodeAsync(
+            $$"""
+            {{PaxosLease.ConfigPath}}.heartbeat-timeout = 5s
+            akka.cluster.sharding { remember-entities-store = eventsourced, shard-failure-backoff = 1s }
+            akka.cluster.sharded-daemon-process { sharding.use-lease = {{PaxosLease.ConfigPath}}, keep-alive-interval = 1s }
+            """
+        );
+        var remembering = ClusterSharding.Get(node).Settings.WithRememberEntities(true);
+        var props = ReporterProps();
+        StartSingleton(node, props);
+        (await StartRegionAsync(node, "orders", props, remembering)).Tell("1");
+        ShardedDaemonProcess.Get(node).Init("pump", 1, _ => props);
+        var before = await ExpectThreeAsync();
+
+        Link.Cut();
+        await Task.WhenAll(before.Select(actor => actor.WatchAsync())).WaitAsync(MaxWait);
+        Link.Heal();
+
+        Assert.Empty((await ExpectThreeAsync()).Intersect(before));
+
+        async Task<IActorRef[]> ExpectThreeAsync()
+        {
+            Dictionary<string, IActorRef> byName = [];
+            while (byName.Count < 3)
+            {
+                var (actor, _) = await ExpectStartAsync();
+                byName[actor.Path.Name] = actor;
+            }
+
+            return [.. byName.Values];
+        }
+    }
+
+    [Fact]
     public async Task A_persistent_holder_handles_no_command_after_its_claim_has_ended()
     {
         var node = await StartNodeAsync("akka.persistence.journal.plugin = akka.persistence.journal.paxos-store");

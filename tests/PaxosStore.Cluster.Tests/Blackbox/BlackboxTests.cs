@@ -162,10 +162,36 @@ public class BlackboxTests(ITestOutputHelper output)
 
         var outcome = await RunAsync(plan, "facade actors");
 
-        Assert.All((string[])["partition", "kill -9", AkkaNodes.RemoteAnswers, AkkaNodes.Owners], evidence =>
-            Assert.True(outcome.Faults.GetValueOrDefault(evidence) > 0, evidence)
+        Assert.All(
+            (string[])["partition", "kill -9", AkkaNodes.RemoteAnswers, AkkaNodes.Owners, AkkaNodes.PlainWorkers],
+            evidence => Assert.True(outcome.Faults.GetValueOrDefault(evidence) > 0, evidence)
         );
         Assert.True(outcome.Clients[ClientKind.Akka].Sessions > 1, "the key never changed its owner");
+    }
+
+    /// <summary>The first seed node is the oldest, so it runs the singletons.</summary>
+    [SkippableTheory]
+    [Trait("Shard", "Nightly")]
+    [InlineData("isolate")]
+    [InlineData("pause")]
+    public async Task No_singleton_entity_or_daemon_works_beside_its_successor(string fault)
+    {
+        var plan = new RunPlan
+        {
+            Seed = 1,
+            Nodes = 3,
+            IsAkka = true,
+            Flags = [],
+            Before = 3,
+            Faulty = 26,
+            After = 3,
+            Faults = [new PlannedFault(0.2, fault, "n1", 25)],
+        };
+
+        var outcome = await RunAsync(plan, $"plain work, {fault}");
+
+        output.WriteLine($"{AkkaNodes.Fenced}: {outcome.Faults.GetValueOrDefault(AkkaNodes.Fenced)}");
+        Assert.True(outcome.Faults[AkkaNodes.PlainWorkers] > 3, "no plain work was taken over");
     }
 
     /// <summary><c>scripts/campaign.sh broken</c> builds servers with these deliberate bugs.</summary>

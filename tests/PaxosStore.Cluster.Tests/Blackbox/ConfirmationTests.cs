@@ -19,4 +19,22 @@ public class ConfirmationTests
 
         Assert.Equal(findings, Confirmation.FindTwoOwners(Confirmation.ReadAll(log)).Count());
     }
+
+    [Theory]
+    [InlineData(19, 0)]
+    [InlineData(21, 1)]
+    public void Plain_work_overlaps_only_if_it_goes_on_after_its_successor_has_begun(long lastAt, int findings)
+    {
+        string[] log =
+        [
+            $"{new PlainWork("singleton", "old", At: 10)}",
+            $"{new PlainWork("singleton", "old", lastAt)}",
+            $"{new PlainWork("singleton", "new", At: 20)}",
+            $"{new PlainWork("singleton", "new", At: 30)}",
+            $"{new PlainWork("daemon", "other", At: 15)}",
+            "plain singleton old 50",
+        ];
+
+        Assert.Equal(findings, PlainWork.FindOverlaps(PlainWork.ReadAll(log)).Count());
+    }
 }

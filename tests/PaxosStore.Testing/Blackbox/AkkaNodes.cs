@@ -15,6 +15,8 @@ internal sealed class AkkaNodes : IDisposable
     public const string RemoteAnswers = "answers of another node's facade";
     public const string Downed = "Akka nodes downed";
     public const string Owners = "confirmed owners of the singleton and the shards";
+    public const string Fenced = "former owners whose guarded write was refused";
+    public const string PlainWorkers = "plain singletons, entities and daemons that worked";
 
     private readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false });
     private readonly (int Driver, int Akka, int Public)[] _ports;
@@ -36,9 +38,18 @@ internal sealed class AkkaNodes : IDisposable
 
     /// <summary>Returns how often the downing provider has made a node stop.</summary>
     public static int CountDowned(TestCluster cluster) =>
-        cluster
-            .Created.Where(member => member.WasStarted)
-            .Sum(member => File.ReadLines(member.LogFile).Count(line => line == FacadeProtocol.DownedLine));
+        ReadLogs(cluster).Count(line => line == FacadeProtocol.DownedLine);
+
+    /// <summary>Counts the work in the nodes' logs, and describes all that ran twice.</summary>
+    public static IEnumerable<string> CheckWork(TestCluster cluster, FaultCounts counts)
+    {
+        var log = ReadLogs(cluster).ToList();
+        var (confirmations, plain) = (Confirmation.ReadAll(log).ToList(), PlainWork.ReadAll(log).ToList());
+        counts.Add(Owners, confirmations.DistinctBy(owner => (owner.Name, owner.Token)).Count());
+        counts.Add(Fenced, log.Count(line => line == FacadeProtocol.FencedLine));
+        counts.Add(PlainWorkers, plain.DistinctBy(work => work.Instance).Count());
+        return [.. Confirmation.FindTwoOwners(confirmations), .. PlainWork.FindOverlaps(plain)];
+    }
 
     /// <summary>Returns each time that a singleton or shard of a node was confirmed as the owner.</summary>
     public static IEnumerable<Confirmation> ReadConfirmations(MemberProcess node) =>
@@ -78,6 +89,9 @@ internal sealed class AkkaNodes : IDisposable
         );
 
     public void Dispose() => _http.Dispose();
+
+    private static IEnumerable<string> ReadLogs(TestCluster cluster) =>
+        cluster.Created.Where(member => member.WasStarted).SelectMany(member => File.ReadLines(member.LogFile));
 
     private Uri UrlOf(int index, string path) => new($"http://127.0.0.1:{_ports[index].Driver}{path}");
 

@@ -81,7 +81,8 @@ public sealed class BlackboxRun
         {
             Target = _plan.IsAkka ? Target.Application with { Executable = _options.Application } : Target.UnderTest,
             Ports = network.NewPorts,
-            FlagsOf = index => _nodes?.FlagsOf(index) ?? _ports.Allocate($"n{index + 1}"),
+            FlagsOf = index =>
+                _nodes is null ? _ports.Allocate($"n{index + 1}") : [.. _nodes.FlagsOf(index), "--app-careless=true"],
             Token = () => _credentials.Token,
             Wrapper = member =>
                 [
@@ -345,9 +346,7 @@ public sealed class BlackboxRun
         if (_plan.IsAkka)
         {
             _counts.Add(AkkaNodes.Downed, AkkaNodes.CountDowned(cluster));
-            var confirmations = cluster.Created.SelectMany(AkkaNodes.ReadConfirmations).ToList();
-            _counts.Add(AkkaNodes.Owners, confirmations.DistinctBy(owner => (owner.Name, owner.Token)).Count());
-            _findings.AddRange(Confirmation.FindTwoOwners(confirmations));
+            _findings.AddRange(AkkaNodes.CheckWork(cluster, _counts));
         }
 
         _findings.AddRange(recording.Check());
