@@ -16,6 +16,9 @@ public sealed class PostgresServer : IAsyncLifetime
     private int _databases;
     private int _failovers;
 
+    /// <summary>Gets the size of the server's cache. PostgreSQL's own default is 128MB.</summary>
+    public string SharedBuffers { get; init; } = "16MB";
+
     /// <summary>Gets the server's main process.</summary>
     public int ProcessId => _process!.Id;
 
@@ -142,7 +145,17 @@ public sealed class PostgresServer : IAsyncLifetime
 
     private BackgroundProcess Start(string data, string socketFolder)
     {
-        string[] options = ["-D", data, "-k", socketFolder, "-c", "listen_addresses=", "-c", "shared_buffers=16MB"];
+        string[] options =
+        [
+            "-D",
+            data,
+            "-k",
+            socketFolder,
+            "-c",
+            "listen_addresses=",
+            "-c",
+            $"shared_buffers={SharedBuffers}",
+        ];
         return new(Path.Combine(_folder, "log"), [.. AsUser, Path.Combine(Binaries, "postgres"), .. options]);
     }
 

@@ -20,6 +20,7 @@ internal static class BenchCommand
           scripts/bench.sh --profile growth                                 100,000 keys beside a million
           scripts/bench.sh --profile takeover                               an Akka application loses a node
           sudo scripts/bench.sh --profile downing --loads embedded-3,all-8  it loses packets for 8 s
+          scripts/bench.sh --profile projections --rounds 1                 Akka's queries by tag, beside SQL
           scripts/bench.sh --profile embedded                               beside DotNext; has its own --help
           scripts/bench.sh --profile survey --loads etcd,consul:catalog     CPU time of less common requests
           scripts/bench.sh --against consul                                 small requests
@@ -64,6 +65,7 @@ internal static class BenchCommand
               compact, renew leases and send a backup. Then a follower restarts after kill -9. Beside etcd only.
             growth: one member loads keys with values of 300 bytes, compacts, overwrites some, and restarts after a
               quiet time: first with a tenth of the keys, then with all. Beside etcd only.
+            projections: Akka's queries by tag and over all events, beside Akka.Persistence.Sql on PostgreSQL.
             survey: the CPU time of each kind of request, at a small and a large size. Its --loads are interfaces
               (etcd, http, consul, zookeeper, paxosctl, dotnet) or their parts, such as etcd:watches.
             takeover: the node of an Akka singleton is killed, paused, cut off, or killed just after a rolling deploy,
@@ -77,6 +79,7 @@ internal static class BenchCommand
             "zones",
             "kubernetes",
             "growth",
+            "projections",
             "survey",
             "takeover",
             "downing"
@@ -138,6 +141,9 @@ internal static class BenchCommand
                 case "downing":
                     AllowOnly(loads);
                     return await DowningBenchmark.RunAsync(parsed.GetValue(loads));
+                case "projections":
+                    AllowOnly(rounds);
+                    return await ProjectionBenchmark.RunAsync(parsed.GetValue(rounds)!.Value);
                 case "survey":
                     AllowOnly(rounds, loads);
                     return await SurveyBenchmark.RunAsync(parsed.GetValue(rounds)!.Value, parsed.GetValue(loads));

@@ -1,10 +1,8 @@
 using Akka.Actor;
-using Akka.Configuration;
 using Akka.Persistence;
 using Akka.Persistence.Query;
 using Akka.Streams;
 using Akka.Streams.Dsl;
-using PaxosStore.AkkaNet;
 using PaxosStore.Client;
 using static PaxosStore.Tools.Benchmarks.SurveyRun;
 
@@ -53,13 +51,11 @@ internal static class DotNetCases
 
     public static async Task PersistenceAsync(SurveyRun servers)
     {
-        var plugin = servers.IsOurs ? "paxos-store" : "sql";
-        using var system = ActorSystem.Create("survey", Configure(servers, plugin));
+        var plugins = servers.IsOurs ? AkkaPlugins.Ours([servers.Url]) : AkkaPlugins.Sql(servers.Database!);
+        using var system = ActorSystem.Create("survey", plugins.Config);
         var run = servers.Counting(ReadOwnCpu);
         await UseAsync("first", new Write(1, 1), expected: 1);
-        var queries = PersistenceQuery
-            .Get(system)
-            .ReadJournalFor<IReadJournal>($"akka.persistence.query.journal.{plugin}");
+        var queries = plugins.QueriesOf(system);
 
         // The runtime compiles both plug-ins while they run.
         foreach (var at in (SurveyRun[])[run.WarmingUp(10_000), .. run.At(1_000, 50_000)])
@@ -122,31 +118,6 @@ internal static class DotNetCases
     }
 
     private static double ReadOwnCpu() => CpuClock.Of(Environment.ProcessId);
-
-    private static Config Configure(SurveyRun run, string plugin)
-    {
-        var sql = $"""
-            provider-name = PostgreSQL.15, connection-string = "{run.Database};Maximum Pool Size=50"
-            """;
-        var extension = Type.GetType("Akka.Persistence.Sql.SqlPersistence, Akka.Persistence.Sql", throwOnError: true)!;
-        return ConfigurationFactory
-            .ParseString(
-                $$"""
-                akka.loglevel = OFF
-                akka.stdout-loglevel = OFF
-                akka.paxos-store.endpoints = ["{{(run.IsOurs ? run.Url : "")}}"]
-                akka.persistence {
-                  journal.plugin = akka.persistence.journal.{{plugin}}
-                  snapshot-store.plugin = akka.persistence.snapshot-store.{{plugin}}
-                  journal.sql { {{sql}} }
-                  snapshot-store.sql { {{sql}} }
-                  query.journal.sql { {{sql}} }
-                }
-                """
-            )
-            .WithFallback(PaxosStoreExtension.DefaultConfig)
-            .WithFallback((Config)extension.GetField("DefaultConfiguration")!.GetValue(null)!);
-    }
 
     /// <summary>Asks a <see cref="Counter"/> to persist events, so many at a time.</summary>
     private sealed record Write(int Events, int Step);
