@@ -15,7 +15,7 @@ internal sealed class Revenue : ReceiveActor
 {
     public const string Tag = "payment";
 
-    private const string OffsetKey = "shop/revenue/offset";
+    private const string OffsetKey = "revenue/offset";
 
     public Revenue(IActorRef subscriptions)
     {
@@ -44,7 +44,7 @@ internal sealed class Revenue : ReceiveActor
         await foreach (var payment in payments.RunAsAsyncEnumerable(system).WithCancellation(stop))
         {
             var renewed = (Renewed)payment.Event;
-            var key = $"shop/revenue/{payment.PersistenceId}";
+            var key = $"revenue/{payment.PersistenceId}";
             var total = await store.GetJsonAsync<int>(key, stop) + renewed.Price;
 
             // One transaction, so a crash stores both or neither. The condition stops a second instance.
