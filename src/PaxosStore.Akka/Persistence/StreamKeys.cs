@@ -95,10 +95,28 @@ internal sealed partial class StreamKeys(string prefix, string persistenceId)
     public static string Unescape(string name) =>
         Escaped().Replace(name, match => $"{(char)Convert.ToInt32(match.Value[1..], fromBase: 16)}");
 
-    public static long[] NumbersOf(Entry entry) =>
-        [.. Numbers().Match(entry.Key.ToString()).Groups["number"].Captures.Select(ParseNumber)];
+    /// <summary>Returns the numbers of a key's last segment, of which the first has 19 digits; or else none.</summary>
+    public static long[] NumbersOf(Entry entry)
+    {
+        var key = entry.Key.Memory.Span;
+        var rest = key[(key.LastIndexOf((byte)'/') + 1)..];
+        var numbers = new long[rest.Count((byte)'-') + 1];
+        for (var i = 0; i < numbers.Length; i++)
+        {
+            var digits = rest.IndexOf((byte)'-') is >= 0 and var end ? rest[..end] : rest;
+            if (
+                (i == 0 && digits.Length != 19)
+                || !long.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out numbers[i])
+            )
+            {
+                return [];
+            }
 
-    private static long ParseNumber(Capture number) => long.Parse(number.ValueSpan, CultureInfo.InvariantCulture);
+            rest = rest[Math.Min(digits.Length + 1, rest.Length)..];
+        }
+
+        return numbers;
+    }
 
     [GeneratedRegex(@"[%/\p{Cs}]")]
     private static partial Regex Reserved();
@@ -114,9 +132,6 @@ internal sealed partial class StreamKeys(string prefix, string persistenceId)
 
     [GeneratedRegex("^(?<id>[^/]+)/origin/")]
     private static partial Regex OriginKey();
-
-    [GeneratedRegex("/(?<number>[0-9]{19})(-(?<number>[0-9]+))*$")]
-    private static partial Regex Numbers();
 
     // Each key has a hyphen after its sequence number. A dot sorts right after a hyphen, so the exclusive end "{to}."
     // includes all keys with the number "to".

@@ -152,7 +152,11 @@ public sealed class IndexTests : QueryTestKit
     public async Task Nodes_that_build_the_index_at_once_agree_on_every_offset()
     {
         await (await Notebook.OpenAsync(App)).WriteBatchAsync(SingleWrites(1500));
-        var nodes = Enumerable.Range(0, 3).Select(_ => QueriesOf(StartSystem(Plugins))).ToList();
+
+        // The client sends a page's transactions together, and the link one by one.
+        var nodes = Array.ConvertAll<IPaxosStoreClient, PaxosReadJournal>([Store, Store, Link], client =>
+            QueriesOf(StartSystem(Plugins, client))
+        );
 
         var results = await Task.WhenAll(nodes.Select(node => AllAsync(node.CurrentAllEvents(Start))));
 
@@ -202,11 +206,11 @@ public sealed class IndexTests : QueryTestKit
         var system = StartSystem(Plugins, client);
         var notebook = await Notebook.OpenAsync(system);
         await notebook.WriteBatchAsync(
-            Enumerable.Range(1, 40).Select(n => new object[] { n % 2 == 0 ? Red($"{n}") : $"{n}" })
+            Enumerable.Range(1, 100).Select(n => new object[] { n % 2 == 0 ? Red($"{n}") : $"{n}" })
         );
 
-        Assert.Equal(20, (await AllAsync(QueriesOf(system).CurrentEventsByTag("red", Start))).Count);
-        await notebook.DeleteEventsAsync(40);
+        Assert.Equal(50, (await AllAsync(QueriesOf(system).CurrentEventsByTag("red", Start))).Count);
+        await notebook.DeleteEventsAsync(100);
         Assert.Equal(2, await client.ListAsync(KeyRange.Prefix($"{Prefix}%index/")).CountAsync());
     }
 

@@ -14,23 +14,36 @@ namespace PaxosStore.AkkaNet.Persistence.Indexing;
 /// </param>
 /// <param name="Version">The version of the cursor's key after this value was put.</param>
 /// <param name="Incarnation">The incarnation of the store in which it was put; empty if that is unknown.</param>
-internal readonly record struct IndexCursor(long Revision, long End, long Assigned, long Version, string Incarnation)
+/// <param name="Round">
+/// The <see cref="IndexRound"/> that has put it. Two rounds can reach the same numbers with different entries, and the
+/// next transaction of one must not continue the other.
+/// </param>
+internal readonly record struct IndexCursor(
+    long Revision,
+    long End,
+    long Assigned,
+    long Version,
+    string Incarnation,
+    Guid Round
+)
 {
     /// <summary>Parses the result of reading the cursor's key.</summary>
     public static IndexCursor From(RangeResult read)
     {
         if (read.Entries is not [var entry])
         {
-            return new IndexCursor(0, 0, 0, 0, Incarnation: "");
+            return new IndexCursor(0, 0, 0, 0, Incarnation: "", Guid.Empty);
         }
 
         return
-            entry.Value.ToString().Split(' ') is [var first, var second, var third, var fourth, var incarnation]
+            entry.Value.ToString().Split(' ')
+                is [var first, var second, var third, var fourth, var incarnation, var last]
             && long.TryParse(first, out var revision)
             && long.TryParse(second, out var end)
             && long.TryParse(third, out var assigned)
             && long.TryParse(fourth, out var version)
-            ? new IndexCursor(revision, end, assigned, version, incarnation)
+            && Guid.TryParse(last, out var round)
+            ? new IndexCursor(revision, end, assigned, version, incarnation, round)
             : throw StreamKeys.Foreign(entry);
     }
 
@@ -41,5 +54,5 @@ internal readonly record struct IndexCursor(long Revision, long End, long Assign
     public bool IsOriginalIn(RangeResult read) =>
         read.Entries is [var entry] && entry.Version == Version && entry.ModRevision > Revision;
 
-    public Bytes ToBytes() => $"{Revision} {End} {Assigned} {Version} {Incarnation}";
+    public Bytes ToBytes() => $"{Revision} {End} {Assigned} {Version} {Incarnation} {Round}";
 }

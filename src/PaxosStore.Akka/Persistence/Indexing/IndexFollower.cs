@@ -10,6 +10,10 @@ namespace PaxosStore.AkkaNet.Persistence.Indexing;
 /// </summary>
 internal sealed class IndexFollower(Indexer indexer)
 {
+    // Under load, each event would get a round of its own, which costs the store more than the event's write. An event
+    // after a quiet time does not wait.
+    private static readonly TimeSpan PauseAfterRound = TimeSpan.FromMilliseconds(20);
+
     private readonly object _lock = new();
     private readonly HashSet<Channel<bool>> _queries = [];
     private CancellationTokenSource? _run;
@@ -87,6 +91,7 @@ internal sealed class IndexFollower(Indexer indexer)
             if (revision > reached)
             {
                 reached = await CatchUpAsync(cancellationToken).ConfigureAwait(false);
+                await Task.Delay(PauseAfterRound, cancellationToken).ConfigureAwait(false);
             }
 
             string[] ids = [.. deletes.Keys.Where(id => deletes.TryRemove(id, out _))];

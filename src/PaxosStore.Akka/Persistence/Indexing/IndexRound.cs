@@ -18,6 +18,7 @@ internal sealed class IndexRound
     private const long MinJump = 1L << 32;
     private const long MaxJump = 1L << 42;
 
+    private readonly Guid _id = Guid.NewGuid();
     private readonly IndexStore _index;
     private readonly CancellationToken _cancellationToken;
     private readonly long _listedAt;
@@ -68,7 +69,8 @@ internal sealed class IndexRound
                 return false;
             }
 
-            foreach (var steps in Plan(unindexed).InTransactions())
+            Step[][] transactions = [.. Plan(unindexed).InTransactions()];
+            foreach (var steps in transactions.Skip(await CommitTogetherAsync(transactions).ConfigureAwait(false)))
             {
                 if (!await Batches.SendAsync(steps, CommitAsync).ConfigureAwait(false))
                 {
@@ -160,14 +162,57 @@ internal sealed class IndexRound
         return null;
     }
 
-    private async Task<bool> CommitAsync(Step[] steps)
+    /// <summary>
+    /// Sends a page's transactions in few requests, if the client can, and returns how many of the first ones have
+    /// succeeded. Each requires the cursor of the one before, so none succeeds behind a failure. The caller sends the
+    /// rest one by one, and so learns the cause.
+    /// </summary>
+    private async Task<int> CommitTogetherAsync(Step[][] transactions)
+    {
+        if (transactions.Length < 2 || _index.Client is not PaxosStoreClient client)
+        {
+            return 0;
+        }
+
+        List<(Transaction Transaction, IndexCursor Next)> chain = [];
+        foreach (var steps in transactions)
+        {
+            chain.Add(
+                chain is [.., var last]
+                    ? Prepare(steps, last.Next, IsStored(last.Next))
+                    : Prepare(steps, Cursor, _isUnchanged)
+            );
+        }
+
+        var results = client.CommitInOrder(chain.Select(link => link.Transaction), _cancellationToken);
+        await ((Task)Task.WhenAll(results)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        var done = results
+            .TakeWhile(result => result is { IsCompletedSuccessfully: true, Result.Succeeded: true })
+            .Count();
+        if (done > 0)
+        {
+            MoveTo(chain[done - 1].Next);
+        }
+
+        return done;
+    }
+
+    private (Transaction Transaction, IndexCursor Next) Prepare(Step[] steps, IndexCursor before, Condition isStored)
     {
         var key = _index.Keys.Cursor;
-        var next = steps[^1].Cursor with { Version = Cursor.Version + 1 };
+        var next = steps[^1].Cursor with { Version = before.Version + 1, Round = _id };
         var past = new RangeOperation(key) { CountOnly = true, Revision = _notRestoredSince };
-        var transaction = Transaction
-            .If(_isUnchanged)
-            .Then([past, .. steps.Select(step => step.Put), Operation.Put(key, next.ToBytes())]);
+        Operation[] operations = [past, .. steps.Select(step => step.Put), Operation.Put(key, next.ToBytes())];
+        return (Transaction.If(isStored).Then(operations), next);
+    }
+
+    private Condition IsStored(IndexCursor cursor) => Condition.Value(_index.Keys.Cursor, cursor.ToBytes());
+
+    private void MoveTo(IndexCursor next) => (Cursor, _isUnchanged) = (next, IsStored(next));
+
+    private async Task<bool> CommitAsync(Step[] steps)
+    {
+        var (transaction, next) = Prepare(steps, Cursor, _isUnchanged);
         try
         {
             if (!(await _index.Client.CommitAsync(transaction, _cancellationToken).ConfigureAwait(false)).Succeeded)
@@ -185,7 +230,7 @@ internal sealed class IndexRound
             throw new PaxosStoreException(e.Error, e.Outcome, message, e);
         }
 
-        (Cursor, _isUnchanged) = (next, Condition.Value(key, next.ToBytes()));
+        MoveTo(next);
         return true;
     }
 
