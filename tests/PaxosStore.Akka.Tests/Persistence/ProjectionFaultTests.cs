@@ -40,7 +40,7 @@ public sealed class ProjectionFaultTests(ITestOutputHelper output) : QueryTestKi
             if (killsLeader)
             {
                 leader.Start();
-                await cluster.WaitServingAsync(leader, MaxWait);
+                await cluster.WaitServingAsync(leader, Limit);
             }
 
             async Task WriteWithFaultsAsync(Notebook writer, Random random)
