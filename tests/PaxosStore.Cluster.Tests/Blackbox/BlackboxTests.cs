@@ -183,15 +183,15 @@ public class BlackboxTests(ITestOutputHelper output)
             IsAkka = true,
             Flags = [],
             Before = 3,
-            Faulty = 26,
+            Faulty = 46,
             After = 3,
-            Faults = [new PlannedFault(0.2, fault, "n1", 25)],
+            Faults = [new PlannedFault(0.2, fault, "n1", 45)],
         };
 
         var outcome = await RunAsync(plan, $"plain work, {fault}");
 
         output.WriteLine($"{AkkaNodes.Fenced}: {outcome.Faults.GetValueOrDefault(AkkaNodes.Fenced)}");
-        Assert.True(outcome.Faults[AkkaNodes.PlainWorkers] > 3, "no plain work was taken over");
+        Assert.True(outcome.Faults.GetValueOrDefault(AkkaNodes.PlainTakeovers) > 0, "no plain work was taken over");
     }
 
     /// <summary><c>scripts/campaign.sh broken</c> builds servers with these deliberate bugs.</summary>

@@ -17,6 +17,7 @@ internal sealed class AkkaNodes : IDisposable
     public const string Owners = "confirmed owners of the singleton and the shards";
     public const string Fenced = "former owners whose guarded write was refused";
     public const string PlainWorkers = "plain singletons, entities and daemons that worked";
+    public const string PlainTakeovers = "those of them that worked on more than one node";
 
     private readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false });
     private readonly (int Driver, int Akka, int Public)[] _ports;
@@ -48,12 +49,14 @@ internal sealed class AkkaNodes : IDisposable
         counts.Add(Owners, confirmations.DistinctBy(owner => (owner.Name, owner.Token)).Count());
         counts.Add(Fenced, log.Count(line => line == FacadeProtocol.FencedLine));
         counts.Add(PlainWorkers, plain.DistinctBy(work => work.Instance).Count());
+        var names = cluster.Created.SelectMany(node => PlainWork.ReadAll(ReadLog(node)).DistinctBy(work => work.Name));
+        counts.Add(PlainTakeovers, names.CountBy(work => work.Name).Count(nodes => nodes.Value > 1));
         return [.. Confirmation.FindTwoOwners(confirmations), .. PlainWork.FindOverlaps(plain)];
     }
 
     /// <summary>Returns each time that a singleton or shard of a node was confirmed as the owner.</summary>
     public static IEnumerable<Confirmation> ReadConfirmations(MemberProcess node) =>
-        node.WasStarted ? Confirmation.ReadAll(File.ReadLines(node.LogFile)) : [];
+        Confirmation.ReadAll(ReadLog(node));
 
     public Task<int> CountReachableAsync(int index) =>
         _http.GetFromJsonAsync<int>(UrlOf(index, FacadeProtocol.ReachablePath));
@@ -90,8 +93,10 @@ internal sealed class AkkaNodes : IDisposable
 
     public void Dispose() => _http.Dispose();
 
-    private static IEnumerable<string> ReadLogs(TestCluster cluster) =>
-        cluster.Created.Where(member => member.WasStarted).SelectMany(member => File.ReadLines(member.LogFile));
+    private static IEnumerable<string> ReadLogs(TestCluster cluster) => cluster.Created.SelectMany(ReadLog);
+
+    private static IEnumerable<string> ReadLog(MemberProcess node) =>
+        node.WasStarted ? File.ReadLines(node.LogFile) : [];
 
     private Uri UrlOf(int index, string path) => new($"http://127.0.0.1:{_ports[index].Driver}{path}");
 
