@@ -36,16 +36,17 @@ internal sealed class Followers(int window)
     public void Acknowledge(MemberId member, Slot chosen, Slot durable, long number)
     {
         var known = _members.GetValueOrDefault(member);
+        var movedAt = chosen == known.Chosen ? known.MovedAt : _sent;
         if (number > known.Number)
         {
             var isSteady = known.Number > 0 && _sent - known.HeardAt < window;
             var steadySince = isSteady ? known.SteadySince : _sent;
             var delay = _sent - steadySince >= window ? CountHeartbeatsAfter(number) : 0;
-            _members[member] = new Follower(chosen, durable, number, _sent, steadySince, delay);
+            _members[member] = new Follower(chosen, durable, number, _sent, steadySince, delay, movedAt);
         }
         else if (number == known.Number)
         {
-            _members[member] = known with { Chosen = chosen, Durable = durable };
+            _members[member] = known with { Chosen = chosen, Durable = durable, MovedAt = movedAt };
         }
     }
 
@@ -66,6 +67,9 @@ internal sealed class Followers(int window)
 
     /// <summary>Returns the chosen watermark that the member would have after a restart.</summary>
     public Slot GetDurableSlot(MemberId member) => _members.GetValueOrDefault(member).Durable;
+
+    /// <summary>Whether the member has reported the same chosen watermark for a whole window of heartbeats.</summary>
+    public bool StandsStill(MemberId member) => _sent - _members.GetValueOrDefault(member).MovedAt >= window;
 
     /// <summary>Whether the member has answered one of the last heartbeats.</summary>
     public bool IsAlive(MemberId member) => Lag(member) is not null;
@@ -101,6 +105,7 @@ internal sealed class Followers(int window)
         long Number,
         long HeardAt,
         long SteadySince,
-        int Delay
+        int Delay,
+        long MovedAt
     );
 }

@@ -37,6 +37,13 @@ internal sealed class Pace(
 
     public bool HasApplied(MemberId member) => followers.GetChosenSlot(member) >= followers.GetOldestChosen(member);
 
+    /// <summary>
+    /// Returns whether a member answers heartbeats, but has been applying one slot for an election timeout. A member
+    /// that lags and moves on is not busy: under steady load, the leases of dead holders would never end.
+    /// </summary>
+    public bool IsBusy(MemberId member) =>
+        followers.StandsStill(member) && followers.IsAlive(member) && !HasApplied(member);
+
     public TimeSpan GetVoteTimeout(MemberId member) =>
         (followers.GetWindow(member) * options.HeartbeatInterval) + VoteAllowance;
 

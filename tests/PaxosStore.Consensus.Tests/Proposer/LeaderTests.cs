@@ -163,6 +163,42 @@ public class LeaderTests
         Assert.Equal(100 * roundTrip, heartbeat.RoundTrip.TotalMilliseconds);
     }
 
+    /// <summary>Each letter is a voter, the leader first: it is Busy, Lags but moves on, Keeps up, or is Down.</summary>
+    [Theory]
+    [InlineData("BBB", true)]
+    [InlineData("BKK", true)]
+    [InlineData("KBB", true)]
+    [InlineData("KKB", false)]
+    [InlineData("KBD", false)]
+    [InlineData("LLL", false)]
+    public void The_time_of_one_long_command_does_not_count(string voters, bool isPaused)
+    {
+        Lead(new PaxosOptions { MaxBatchDelay = TimeSpan.Zero });
+        Choose(1);
+        var (chosen, reading) = (1L, 0.0);
+        for (var heartbeat = 2; heartbeat <= 121; heartbeat++)
+        {
+            TickAt(_ms + 100);
+            foreach (var (voter, kind) in new[] { N1, N2, N3 }.Zip(voters).Where(pair => pair.Second != 'D'))
+            {
+                // The command takes ten of the twelve seconds.
+                var applied = (heartbeat > 101 ? 'K' : kind) switch
+                {
+                    'B' => 1,
+                    'L' => chosen / 2,
+                    _ => chosen,
+                };
+                Step(voter, new Confirmed(_leader.Ballot, heartbeat, new Slot(applied)));
+            }
+
+            Propose(1);
+            reading = Assert.Single(Assert.Single(Sent(N1)).Values).Stopwatch.TotalMilliseconds;
+            Choose(++chosen);
+        }
+
+        Assert.InRange(reading, isPaused ? 1_500 : 12_000, isPaused ? 2_200 : 12_000);
+    }
+
     private double ProposeAndReadStopwatch()
     {
         Propose(1);
