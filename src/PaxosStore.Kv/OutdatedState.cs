@@ -11,11 +11,6 @@ namespace PaxosStore.Kv;
 internal static class OutdatedState
 {
     /// <summary>
-    /// Exceeds the number of children that one znode gets between a backup and the loss of its cluster.
-    /// </summary>
-    internal const int SequenceMargin = 10_000_000;
-
-    /// <summary>
     /// The time in which the holder of a backup's Consul session without a TTL can claim it by a renewal.
     /// </summary>
     internal static readonly TimeSpan ClaimTime = TimeSpan.FromSeconds(40);
@@ -31,8 +26,9 @@ internal static class OutdatedState
         DeleteEvents(state);
         if (source == RestoreSource.OwnBackup)
         {
-            // The cluster adds its present leases. All others have ended, and would give a lock to a former holder.
-            EndLeases(state, LeaseEndings.BelongsToClient);
+            // The cluster adds its present sessions. All others have ended, and would give a lock to a former holder.
+            // It decides itself about the keys of etcd's leases, because that depends on its time.
+            EndLeases(state, lease => lease.Ending != LeaseEnding.Delete && LeaseEndings.BelongsToClient(lease));
             EndLeases(state, LeaseEndings.IsLockDelay);
             return;
         }
@@ -60,15 +56,13 @@ internal static class OutdatedState
         edit.Commit();
     }
 
-    /// <summary>Clients take the numbers of sequential znodes for unique IDs and for fencing tokens.</summary>
     private static void SkipSequenceNumbers(MvccStore store)
     {
         store.Begin();
         foreach (var record in store.Reader.LiveUnder(ZnodeKeys.Of(ZnodeKeys.Counters, "")))
         {
-            // The counter has 32 bits, and an overflow would put new children first.
             var counters = ChildCounters.Decode(record);
-            var skipped = (int)Math.Min(SequenceMargin, (int.MaxValue - (long)counters.Created) / 2);
+            var skipped = NumberMargin.For(counters.Created);
             store.Put(record.Key, (counters with { Created = counters.Created + skipped }).Encode(), 0, null);
         }
 

@@ -81,6 +81,68 @@ public sealed class RestoreTests : IAsyncLifetime, IDisposable
         Assert.Equal(2, _api.Store.View.CountKeys(KeySpace.User));
     }
 
+    [Theory]
+    [InlineData("restore")]
+    [InlineData("revert")]
+    public async Task Keys_that_expire_come_back_and_those_that_do_not_are_counted(string command)
+    {
+        var file = _folder.At("expiring");
+        var origin = new BackupOrigin(Generation.First(_api.Store.Status.ClusterId, unixMs: 1), []);
+        _api.Store.Backup = () => _api.Store.OpenBackup(origin);
+        string[] arguments = command == "restore" ? [command, file, "--no-save"] : [command, "app/", "--to", file];
+        (await Run.Async(_api, "put", "app/invite", "saved", "--ttl", "86400")).AssertSuccess();
+        (await Run.Async(_api, "put", "app/config", "saved")).AssertSuccess();
+        (await Run.Async(_api, "snapshot", "save", file)).AssertSuccess();
+        (await Run.Async(_api, "del", "app/invite")).AssertSuccess();
+        (await Run.Async(_api, "put", "app/config", "present", "--ttl", "3600")).AssertSuccess();
+
+        var preview = (await Run.Async(_api, [.. arguments, "--dry-run", "-w", "json"])).AssertSuccess();
+        var result = (await Run.Async(_api, [.. arguments, "--yes"])).AssertSuccess();
+
+        Assert.Matches("\"left_out\": ?{\\s*\"held\": ?1\\s*}", preview.Output);
+        Assert.Contains("leaving out: 1 key whose place", result.Error, StringComparison.Ordinal);
+        Assert.EndsWith(", without 1 key", result.Output.Trim(), StringComparison.Ordinal);
+        Assert.Equal("saved", (await Run.Async(_api, "get", "app/invite")).AssertSuccess().Output.Trim());
+        Assert.Equal("present", (await Run.Async(_api, "get", "app/config")).AssertSuccess().Output.Trim());
+    }
+
+    [Fact]
+    public async Task The_dry_run_says_when_the_backup_may_not_fit_beside_the_leased_keys()
+    {
+        var settings = new PublishedSettings(FeatureLevel.Latest, FeatureLevel.Latest, 8 << 20, Retention.Default);
+        await ExecuteAsync(new PublishSettingsCommand(1, settings));
+        await ExecuteAsync(new ConfigureCommand([1]));
+        var file = _folder.At("large");
+        await FillAsync("old", lease: 0);
+        (await Run.Async(_api, "snapshot", "save", file)).AssertSuccess();
+        (await Run.Async(_api, "del", "old", "--prefix", "--yes")).AssertSuccess();
+        Assert.Contains("can be restored", await DryRunAsync(), StringComparison.Ordinal);
+
+        await FillAsync("new", (await _api.Client.Lease.LeaseGrantAsync(new LeaseGrantRequest { TTL = 3_600 })).ID);
+
+        Assert.Contains("may not fit", await DryRunAsync(), StringComparison.Ordinal);
+        (await Run.Async(_api, "restore", file, "--yes", "--no-save")).AssertFailure(Ctl.Failure, "data is unchanged");
+
+        async Task<string> DryRunAsync() =>
+            (await Run.Async(_api, "restore", file, "--dry-run")).AssertSuccess().Output;
+
+        async Task FillAsync(string prefix, long lease)
+        {
+            for (var i = 0; i < 15; i++)
+            {
+                var (key, value) = (ByteString.CopyFromUtf8($"{prefix}{i}"), ByteString.CopyFrom(new byte[500_000]));
+                await _api.Client.Kv.PutAsync(
+                    new PutRequest
+                    {
+                        Key = key,
+                        Value = value,
+                        Lease = lease,
+                    }
+                );
+            }
+        }
+    }
+
     [Fact]
     [Trait("Suite", "Long")]
     public async Task A_backup_comes_from_a_member_that_is_current_or_with_a_warning()
@@ -213,13 +275,13 @@ public sealed class RestoreTests : IAsyncLifetime, IDisposable
     }
 
     [Fact]
-    public async Task A_cluster_below_feature_level_2_is_not_restored()
+    public async Task A_cluster_in_an_upgrade_is_not_restored()
     {
-        using var store = new InMemoryKvStore(FeatureLevel.Initial);
+        using var store = new InMemoryKvStore(FeatureLevel.Second);
         await using var member = await ApiHost.StartAsync(store: store);
         (await Run.Async(member, "snapshot", "save", Backup)).AssertSuccess();
 
-        (await Run.Async(member, "restore", Backup, "--yes")).AssertFailure(Ctl.Failure, "Upgrade all members");
+        (await Run.Async(member, "restore", Backup, "--yes")).AssertFailure(Ctl.Failure, "Finish the upgrade");
     }
 
     [Fact]
@@ -271,7 +333,7 @@ public sealed class RestoreTests : IAsyncLifetime, IDisposable
     [Theory]
     [Trait("Suite", "Long")]
     [InlineData(typeof(RestorePieceCommand))]
-    [InlineData(typeof(RestoreMergeCommand))]
+    [InlineData(typeof(RestoreCommitCommand))]
     public async Task A_failure_changes_nothing(Type failing)
     {
         var before = _api.Store.View.Used.Bytes;
@@ -298,7 +360,7 @@ public sealed class RestoreTests : IAsyncLifetime, IDisposable
         (await Run.Async(_api, "auth", "disable", "--user=root:secret")).AssertSuccess();
         _api.Store.BeforeCommand = command =>
         {
-            if (command is RestoreMergeCommand)
+            if (command is RestoreCommitCommand)
             {
                 _api.Store.BeforeCommand = null;
                 Assert.True(_api.Store.ExecuteAsync(command, default).AsTask().IsCompletedSuccessfully);

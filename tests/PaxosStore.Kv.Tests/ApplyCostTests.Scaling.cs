@@ -185,7 +185,7 @@ public partial class ApplyCostTests
                     .Range(1, n)
                     .Select(id => new WriteCommand(new PutOp(Bytes.Of($"held{id}"), default) { Lease = id })),
             ]);
-            return new RestoreMergeCommand(Upload(machine, n, isMigration: false).Id);
+            return Upload(machine, n, isMigration: false) with { IsOwnBackup = true };
         },
         ["switch"] = (machine, n) =>
         {
@@ -223,6 +223,8 @@ public partial class ApplyCostTests
         typeof(ConsulMigrationCommand),
         typeof(RestoreBeginCommand),
         typeof(RestoreCancelCommand),
+        typeof(Retired.RestoreCommitV2),
+        typeof(Retired.RestoreMergeV2),
         typeof(RevertCommand),
         typeof(RunnerAliveCommand),
         typeof(SuspendCommand),

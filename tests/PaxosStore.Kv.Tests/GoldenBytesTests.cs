@@ -133,8 +133,13 @@ public class GoldenBytesTests
         ("1D02612F", new ConsulRootCommand("a/")),
         ("3603000000000000000A0C010000", new RestoreBeginCommand(new RestoreOffer(3, 5, 6, IsMigration: true))),
         ("3703000000000000000A0176", new RestorePieceCommand(3, 5, Bytes.Of("v"))),
-        ("380300000000000000", new RestoreCommitCommand(3)),
-        ("50030000000000000001", new RestoreMergeCommand(3, TakesUsers: true)),
+        ("380300000000000000", new Retired.RestoreCommitV2(3)),
+        ("50030000000000000001", new Retired.RestoreMergeV2(3, TakesUsers: true)),
+        ("6403000000000000000001", new RestoreCommitCommand(3, IsOwnBackup: true)),
+        (
+            "650001016100000001020406",
+            new RevertCommand(KeySpace.User, [new(Bytes.Of("a"), 0, null) { Expiry = new(1, new(2), new(3)) }])
+        ),
         ("390300000000000000", new RestoreCancelCommand(3)),
         ("3001", new SuspendCommand(Retires: true)),
         ("310300000000000000", new SwitchCommand(3)),

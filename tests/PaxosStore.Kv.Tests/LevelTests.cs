@@ -27,8 +27,6 @@ public partial class LevelTests
         // These only report the level.
         "PaxosStore.Api.Etcd/Metrics/StoreMetrics.cs",
         "PaxosStore.Api.Etcd/Admin/RestoreService.cs",
-        // The last step of a restore.
-        "PaxosStore.Kv/Restore/RestoreCommands.cs",
     ];
 
     /// <summary>It reads the sources, because the compiler leaves no trace of a constant.</summary>
@@ -93,7 +91,7 @@ public partial class LevelTests
         Assert.Equal(DataVersion.Format2, BackupTests.Read(BackupTests.Write(store.State)).View.Cluster.DataVersion);
         var image = RestoreTests.ImageOf(source, id: 5);
 
-        store.RunAll([new RestoreBeginCommand(image.Offer), .. image.Pieces(), new RestoreMergeCommand(5)]);
+        store.RunAll([new RestoreBeginCommand(image.Offer), .. image.Pieces(), new RestoreCommitCommand(5)]);
 
         Assert.Equal(KvErrorCode.RestoreNotFound, store.Try(Record));
         Assert.Equal(DataVersion.Format2, store.View.Cluster.DataVersion);

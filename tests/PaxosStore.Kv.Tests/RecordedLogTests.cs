@@ -212,7 +212,11 @@ public class RecordedLogTests
             new LeaseGrantCommand(5, 60),
             new WriteCommand(new PutOp(Bytes.Of("key"), Bytes.Of("holder")) { Lease = 5 }),
             .. Send(id: 3, isMigration: false)[..^1],
-            new RestoreMergeCommand(3),
+            new RestoreCommitCommand(3, IsOwnBackup: true),
+            .. Send(id: 4, isMigration: false)[..^1],
+            new Retired.RestoreCommitV2(4),
+            .. Send(id: 5, isMigration: false)[..^1],
+            new Retired.RestoreMergeV2(5),
         ];
         foreach (var command in commands)
         {

@@ -1,14 +1,16 @@
 using Google.Protobuf;
 using PaxosStore.Kv.History;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Restore;
+using PaxosStore.Kv.Space;
 using PaxosStore.Kv.Znodes;
 using Paxosstorepb;
 
 namespace PaxosStore.Api.Etcd.Admin;
 
 /// <summary>
-/// Converts the parts of <c>history.proto</c> that travel both ways. <c>paxosctl</c> compiles this file too, because it
-/// has message classes of its own.
+/// Converts the parts of <c>history.proto</c> and <c>restore.proto</c> that travel both ways. <c>paxosctl</c> compiles
+/// this file too, because it has message classes of its own.
 /// </summary>
 internal static class EntryWire
 {
@@ -52,6 +54,37 @@ internal static class EntryWire
             IsContainer = wire.IsContainer,
             NextSequence = wire.NextSequence,
         };
+
+    internal static WireExpiry ToWire(this Expiry expiry) =>
+        new()
+        {
+            Lease = expiry.Lease,
+            TtlTicks = expiry.Ttl.Ticks,
+            DeadlineTicks = expiry.Deadline.Ticks,
+        };
+
+    internal static Expiry ToExpiry(this WireExpiry wire) =>
+        new(wire.Lease, new TimeSpan(wire.TtlTicks), new TimeSpan(wire.DeadlineTicks));
+
+    internal static WireHeldKey ToWire(this HeldKey held) =>
+        new()
+        {
+            Lease = held.Lease,
+            Key = Wrap(held.Key),
+            DeadlineTicks = held.Deadline.Ticks,
+            ValueHash = held.ValueHash,
+            Bytes = held.Size.Bytes,
+            MemoryBytes = held.Size.MemoryBytes,
+        };
+
+    internal static HeldKey ToHeldKey(this WireHeldKey wire) =>
+        new(
+            wire.Lease,
+            wire.Key.ToByteArray(),
+            new TimeSpan(wire.DeadlineTicks),
+            wire.ValueHash,
+            new Footprint(wire.Bytes, wire.MemoryBytes)
+        );
 
     internal static ByteString Wrap(ReadOnlyMemory<byte> bytes) => UnsafeByteOperations.UnsafeWrap(bytes);
 }

@@ -16,8 +16,12 @@ namespace PaxosStore.Api.Etcd.Admin;
 /// Serves the history with its authors, and reverts. See <c>history.proto</c>. An administrator passes all znode ACLs
 /// here, because a backup and a restore give it the same power. Without users, see <see cref="ZnodeGuard"/>.
 /// </summary>
-internal sealed class HistoryService(IOptions<EtcdApiOptions> options, ZnodeGuard znodes, TimeProvider time)
-    : History.HistoryBase
+internal sealed class HistoryService(
+    IKvStore store,
+    IOptions<EtcdApiOptions> options,
+    ZnodeGuard znodes,
+    TimeProvider time
+) : History.HistoryBase
 {
     private const int PageBytes = 512 << 10;
 
@@ -97,7 +101,13 @@ internal sealed class HistoryService(IOptions<EtcdApiOptions> options, ZnodeGuar
             throw new KvException(KvErrorCode.ZnodesProtected);
         }
 
-        return new ListReply { Revision = revision, Entries = { entries.Select(entry => entry.ToWire()) } };
+        return new ListReply
+        {
+            Revision = revision,
+            Entries = { entries.Select(entry => entry.ToWire()) },
+            LogTimeTicks = store.LogTimeEstimate.Ticks,
+            ClusterId = store.Status.ClusterId,
+        };
     }
 
     /// <inheritdoc/>

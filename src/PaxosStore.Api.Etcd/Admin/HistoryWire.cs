@@ -48,8 +48,10 @@ internal static class HistoryWire
             Content = entry.Content.ToWire(),
             IsTemporary = entry.IsTemporary,
             Children = entry.Children,
+            Expiry = entry.Expiry?.ToWire(),
+            Obstacle = (int)entry.Obstacle,
         };
 
     internal static RevertStep ToStep(this WireEntry wire) =>
-        new(wire.Name.Memory, wire.Revision, wire.Content?.ToContent());
+        new(wire.Name.Memory, wire.Revision, wire.Content?.ToContent()) { Expiry = wire.Expiry?.ToExpiry() };
 }

@@ -15,6 +15,8 @@ namespace PaxosStore.Api.Etcd.Admin;
 /// <summary>Passes the steps of a restore or a migration to the log. See <c>restore.proto</c>.</summary>
 internal sealed class RestoreService(IKvStore store, IStoreAdmin admin, RestoreMonitor monitor) : Restore.RestoreBase
 {
+    private const int PageBytes = 1 << 20;
+
     /// <inheritdoc/>
     public override async Task<RestoreStatus> Status(RestoreStatusRequest request, ServerCallContext context) =>
         Describe(await store.ReadAsync(ReadConsistency.Linearizable, context.CancellationToken));
@@ -56,9 +58,25 @@ internal sealed class RestoreService(IKvStore store, IStoreAdmin admin, RestoreM
     }
 
     /// <inheritdoc/>
+    public override async Task<HeldReply> Held(HeldRequest request, ServerCallContext context)
+    {
+        var seen = await context.Store().ReadAsync(ReadConsistency.Linearizable, context.CancellationToken);
+        await context.Store().Account.Clock.TakeSlowTurnAsync(context.CancellationToken);
+        var reply = new HeldReply { LogTimeTicks = store.LogTimeEstimate.Ticks };
+        var bytes = 0;
+        foreach (var held in HeldKey.List(seen.View, request.After?.ToHeldKey()).TakeWhile(_ => bytes < PageBytes))
+        {
+            reply.Keys.Add(held.ToWire());
+            bytes += reply.Keys[^1].CalculateSize();
+        }
+
+        return reply;
+    }
+
+    /// <inheritdoc/>
     public override async Task<RestoreStatus> Step(RestoreStepRequest request, ServerCallContext context)
     {
-        if (request.StepCase is StepKind.Commit or StepKind.Merge or StepKind.Retire)
+        if (request.StepCase is StepKind.Commit or StepKind.Retire)
         {
             await context.Features().GetRequiredFeature<RestoreMonitor.Connection>().SpareAsync(ExecuteAsync);
         }
@@ -94,12 +112,18 @@ internal sealed class RestoreService(IKvStore store, IStoreAdmin admin, RestoreM
                 request.Piece.Offset,
                 request.Piece.Data.Memory
             ),
-            StepKind.Commit => new RestoreCommitCommand(request.RestoreId),
-            StepKind.Merge => new RestoreMergeCommand(request.RestoreId, request.Merge.TakesUsers),
+            StepKind.Commit => new RestoreCommitCommand(
+                request.RestoreId,
+                request.Commit.TakesUsers,
+                request.Commit.IsOwnBackup
+            ),
             StepKind.Cancel => new RestoreCancelCommand(request.RestoreId),
             StepKind.Suspend => new SuspendCommand(),
             StepKind.Retire => new SuspendCommand(Retires: true),
             StepKind.Switch => new SwitchCommand(request.RestoreId),
+            StepKind.None => throw new RpcException(
+                new Status(StatusCode.InvalidArgument, "the step is unknown: use the paxosctl of the members' version")
+            ),
             _ => throw new KvException(KvErrorCode.RestoreInvalid),
         };
 

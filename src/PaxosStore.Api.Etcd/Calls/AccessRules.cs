@@ -15,7 +15,8 @@ internal static class AccessRules
     internal static AclBypass GetBypass(string method) =>
         method switch
         {
-            "/etcdserverpb.Maintenance/Snapshot" or "/paxosstorepb.Restore/Summary" => AclBypass.Direct,
+            "/etcdserverpb.Maintenance/Snapshot" or "/paxosstorepb.Restore/Summary" or "/paxosstorepb.Restore/Held" =>
+                AclBypass.Direct,
             "/etcdserverpb.Cluster/MemberAdd" or "/etcdserverpb.Cluster/MemberUpdate" => AclBypass.Indirect,
             _ => AclBypass.None,
         };
@@ -83,7 +84,7 @@ internal static class AccessRules
             .. Service("paxosstorepb.Quotas", AccessRule.Root, "List", "Set", "Remove"),
             .. Service("paxosstorepb.Leases", AccessRule.ByContent, "List", "RevokeUnused"),
             .. Service("paxosstorepb.Restore", AccessRule.Anyone, "Status"),
-            .. Service("paxosstorepb.Restore", AccessRule.Root, "Summary", "Step", "RequestBackup"),
+            .. Service("paxosstorepb.Restore", AccessRule.Root, "Summary", "Held", "Step", "RequestBackup"),
             .. Service("paxosstorepb.History", AccessRule.ByContent, "Changes", "Versions", "List", "Revert"),
             .. Service("paxosstorepb.History", AccessRule.Root, "Erase"),
             .. Service("paxosstorepb.Load", AccessRule.LocalRoot, "Top"),

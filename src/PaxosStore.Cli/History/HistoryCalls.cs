@@ -24,8 +24,8 @@ internal static class HistoryCalls
             context.Cancellation
         );
 
-    /// <summary>Reads all pages of a list, at the revision of the first.</summary>
-    internal static async Task<(long Revision, List<EntryState> Entries)> ListAsync(
+    /// <summary>Reads all pages of a list, at the revision of the first. The last page is empty.</summary>
+    internal static async Task<(ListReply LastPage, List<EntryState> Entries)> ListAsync(
         this CommandContext context,
         ListRequest request
     )
@@ -41,7 +41,7 @@ internal static class HistoryCalls
             );
             if (page.Entries.Count == 0)
             {
-                return (page.Revision, entries);
+                return (page, entries);
             }
 
             entries.AddRange(page.Entries.Select(entry => entry.ToState()));

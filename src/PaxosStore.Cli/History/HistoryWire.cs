@@ -35,6 +35,8 @@ internal static class HistoryWire
         {
             IsTemporary = wire.IsTemporary,
             Children = wire.Children,
+            Expiry = wire.Expiry?.ToExpiry(),
+            Obstacle = (LeftOutReason)wire.Obstacle,
         };
 
     internal static WireEntry ToWire(this RevertStep step) =>
@@ -43,5 +45,6 @@ internal static class HistoryWire
             Name = EntryWire.Wrap(step.Name),
             Revision = step.SeenRevision,
             Content = step.Content?.ToWire(),
+            Expiry = step.Expiry?.ToWire(),
         };
 }

@@ -5,10 +5,12 @@ using System.Text.Json.Nodes;
 using PaxosStore.Api.Etcd.Admin;
 using PaxosStore.Cli.Output;
 using PaxosStore.Cli.Parsing;
+using PaxosStore.Cli.Restores;
 using PaxosStore.Cli.Snapshots;
 using PaxosStore.Client;
 using PaxosStore.Formats;
 using PaxosStore.Kv.History;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using Paxosstorepb;
 
@@ -49,8 +51,9 @@ internal static class RevertCommands
                 Confirmation.Yes,
             ],
             "The command shows the differences and asks. It then creates, changes and deletes entries with ordinary "
-                + "writes, in steps, and stops if one of them has changed meanwhile. Run it again to go on. It leaves "
-                + "locks, keys with a lease, and ephemeral and TTL znodes alone."
+                + "writes, in steps, and stops if one of them has changed meanwhile. Run it again to go on. It never "
+                + "changes what has a lease or a session now. A key that expires comes back with the time that it has "
+                + "left, if its lease still runs or --to names a backup. The command counts all that it leaves out."
         );
 
     /// <summary>Returns the command that puts the entries back as they were at a revision.</summary>
@@ -69,9 +72,15 @@ internal static class RevertCommands
         var space = EntryWire.SpaceOf(znodes);
         var named = new EntryFilter(space, Encoding.UTF8.GetBytes(name), isPrefix);
         EntryFilter[] filters = isPrefix ? [named] : [named, new(space, Encoding.UTF8.GetBytes(name + "/"))];
-        var (source, target) = await ReadTargetAsync(context, filters);
-        var (revision, present) = await ListAsync(context, filters, new ListRequest());
-        var plan = new RevertPlan(space, target, present);
+        var (source, target, origin) = await ReadTargetAsync(context, filters);
+        var (now, present) = await ListAsync(context, filters, new ListRequest());
+        if (origin?.IsOf(now.ClusterId, now.Revision) == false)
+        {
+            // The deadlines of another cluster mean nothing here.
+            target = target.ConvertAll(entry => entry with { Expiry = null });
+        }
+
+        var plan = new RevertPlan(space, target, present, new TimeSpan(now.LogTimeTicks));
         var noun = znodes ? "znode" : "key";
         if (target.Count + present.Count == 0)
         {
@@ -93,15 +102,18 @@ internal static class RevertCommands
         }
 
         await Confirmation.RequireAsync(context, $"The revert to {source} will {summary}.");
-        var undo = CommandLineFor(name, isPrefix, revision, znodes);
+        var undo = CommandLineFor(name, isPrefix, now.Revision, znodes);
         result["revision"] = await ApplyAsync(context, plan, noun, undo);
         result["undo"] = undo;
-        context.Output.Result($"reverted {Units.Count(plan.Differences.Length, noun)} to {source}", result);
+        context.Output.Result(
+            $"reverted {Units.Count(plan.Differences.Length, noun)} to {source}{LeftOutReport.Sum(plan.LeftOut, noun)}",
+            result
+        );
         context.Output.Warn($"to undo this: {undo}");
         return Ctl.Success;
     }
 
-    private static async Task<(string Source, List<EntryState> Entries)> ReadTargetAsync(
+    private static async Task<(string Source, List<EntryState> Entries, BackupLineage? Origin)> ReadTargetAsync(
         CommandContext context,
         EntryFilter[] filters
     )
@@ -135,10 +147,14 @@ internal static class RevertCommands
 
         try
         {
-            var (revision, entries) = backup is null
-                ? await ListAsync(context, filters, request)
-                : await ListBackupAsync(context, backup, filters, request);
-            return ($"revision {revision}" + (backup is null ? "" : $" of {backup}"), entries);
+            if (backup is null)
+            {
+                var (page, listed) = await ListAsync(context, filters, request);
+                return ($"revision {page.Revision}", listed, null);
+            }
+
+            var (revision, entries, origin) = await ListBackupAsync(context, backup, filters, request);
+            return ($"revision {revision} of {backup}", entries, origin);
         }
         catch (Exception e)
             when (e
@@ -158,24 +174,24 @@ internal static class RevertCommands
     }
 
     /// <summary>Lists all selections at the revision of the first.</summary>
-    private static async Task<(long Revision, List<EntryState> Entries)> ListAsync(
+    private static async Task<(ListReply LastPage, List<EntryState> Entries)> ListAsync(
         CommandContext context,
         EntryFilter[] filters,
         ListRequest at
     )
     {
-        var all = new List<EntryState>();
+        var (last, all) = (new ListReply(), new List<EntryState>());
         foreach (var filter in filters)
         {
-            var (revision, entries) = await context.ListAsync(new ListRequest(at) { Selection = filter.ToWire() });
+            (last, var entries) = await context.ListAsync(new ListRequest(at) { Selection = filter.ToWire() });
             all.AddRange(entries);
-            at = new ListRequest { Revision = revision };
+            at = new ListRequest { Revision = last.Revision };
         }
 
-        return (at.Revision, all);
+        return (last, all);
     }
 
-    private static async Task<(long Revision, List<EntryState> Entries)> ListBackupAsync(
+    private static async Task<(long Revision, List<EntryState> Entries, BackupLineage Origin)> ListBackupAsync(
         CommandContext context,
         string source,
         EntryFilter[] filters,
@@ -184,7 +200,7 @@ internal static class RevertCommands
     {
         using var file = await BackupSource.OpenAsync(context, source);
         file.CheckLog();
-        var view = file.Load();
+        var view = file.Load(RestoreSource.OwnBackup);
         var reader = ChangeReader.Unrestricted(view);
         var revision = at.AtCase switch
         {
@@ -195,7 +211,11 @@ internal static class RevertCommands
             ) ?? throw new CtlException(ChangeReader.AmbiguousTime),
             _ => view.Revision,
         };
-        return (revision, [.. filters.SelectMany(filter => reader.List(filter, revision))]);
+        return (
+            revision,
+            [.. filters.SelectMany(filter => reader.List(filter, revision))],
+            BackupLineage.Of(file, view.Revision)
+        );
     }
 
     /// <summary>Prints every difference, and returns their sum in words.</summary>
@@ -215,12 +235,7 @@ internal static class RevertCommands
             }
         }
 
-        if (plan.Skipped > 0)
-        {
-            var reason = plan.Space == KeySpace.User ? "a lease or a lock" : "a session or a TTL, or depend on one";
-            context.Output.Warn($"note: leaving out {Units.Count(plan.Skipped, noun)} that have or had {reason}");
-        }
-
+        LeftOutReport.Show(context, "leaving out", plan.LeftOut, noun);
         var counts = plan.Differences.CountBy(difference => difference.Verb);
         return string.Join(", ", counts.Select(count => $"{count.Key} {Units.Count(count.Value, noun)}"));
 
@@ -247,6 +262,7 @@ internal static class RevertCommands
         {
             ["changes"] = changes,
             ["skipped"] = plan.Skipped,
+            ["left_out"] = LeftOutReport.ToJson(plan.LeftOut),
             ["dry_run"] = isDryRun,
         };
     }

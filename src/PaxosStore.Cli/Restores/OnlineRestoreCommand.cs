@@ -9,6 +9,7 @@ using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Restore;
+using PaxosStore.Kv.Space;
 using Paxosstorepb;
 
 namespace PaxosStore.Cli.Restores;
@@ -16,6 +17,8 @@ namespace PaxosStore.Cli.Restores;
 /// <summary>Replaces the data of the running cluster with that of a backup.</summary>
 internal static class OnlineRestoreCommand
 {
+    private const string Noun = "key";
+
     private static readonly Argument<string> Backup = Symbols.Operand(
         "BACKUP",
         $"A backup or a snapshot of etcd: {BackupSource.Kinds}."
@@ -56,8 +59,9 @@ internal static class OnlineRestoreCommand
             ],
             "The members stay, and serve the present data until the backup has reached them and passed its checks. "
                 + "Then they replace the data of all APIs in one step, and all connections close, as in a restart. "
-                + "Leases, sessions and locks stay with their holders. Users, roles, tokens and ACLs stay too, unless "
-                + "the cluster has no users. An interruption changes nothing. Without a majority of the members, use "
+                + "Leases, sessions and locks stay with their holders. A key that expires comes back with the time "
+                + "that it has left, and the command counts all that it leaves out. Users, roles, tokens and ACLs stay, "
+                + "unless the cluster has no users. An interruption changes nothing. Without a majority of the members, use "
                 + "'paxosctl offline restore --replace'."
         );
 
@@ -73,20 +77,20 @@ internal static class OnlineRestoreCommand
         }
 
         var present = await calls.GetSummaryAsync();
-        if (present.FeatureLevel < FeatureLevel.Second)
+        if (present.FeatureLevel < FeatureLevel.Latest)
         {
             throw new CtlException(
-                "no changes were made: below feature level 2, the members would end locks that are held, and revive "
-                    + "revoked credentials. Upgrade all members, and start them without --max-feature-level. Or stop "
-                    + "them, and use 'paxosctl offline restore --replace'"
+                $"no changes were made: a restore needs feature level {FeatureLevel.Latest}, and the cluster is at "
+                    + $"{present.FeatureLevel}. Finish the upgrade: upgrade all members, and start them without "
+                    + "--max-feature-level. Or stop them, and use 'paxosctl offline restore --replace'"
             );
         }
 
         var revision = file.Use(reader => reader.FindRevision());
-        var image = file.LoadImage(ChooseOptions(context, file, present, revision));
-        var takesUsers = context.Get(RestoreUsers);
+        var isOwn = BackupLineage.Of(file, revision).IsOf(present.ClusterId, present.Revision);
+        var image = file.LoadImage(isOwn ? RestoreOptions.ForRunningCluster : new(context.Get(RevisionBump)));
         var access = PlanAccess(context, present, image.View);
-        var rows = Compare(present, image.View, access, revision);
+        var rows = Compare(present, image.View, access, revision, isOwn);
         context.Output.Warn(
             string.Join(
                 '\n',
@@ -95,17 +99,23 @@ internal static class OnlineRestoreCommand
             )
         );
         RestoreCalls.RequireCapacity(image, present);
+        var preview = await calls.PreviewAsync(image, isOwn);
+        LeftOutReport.Show(context, "leaving out", preview.LeftOut, Noun);
+        var mayNotFit = WarnOfSize(context, preview, present);
         var result = new JsonObject
         {
             ["backup_revision"] = revision,
             ["keys"] = image.View.CountKeys(KeySpace.User),
             ["replaced_keys"] = present.Keys,
             ["keeps_users"] = access.KeepsUsers,
+            ["left_out"] = LeftOutReport.ToJson(preview.LeftOut),
+            ["may_not_fit"] = mayNotFit,
             ["dry_run"] = context.Get(Confirmation.DryRun),
         };
         if (context.Get(Confirmation.DryRun))
         {
-            context.Output.Result($"{file.Path} can be restored; no changes were made", result);
+            var verdict = mayNotFit ? "may not fit" : $"can be restored{LeftOutReport.Sum(preview.LeftOut, Noun)}";
+            context.Output.Result($"{file.Path} {verdict}; no changes were made", result);
             return Ctl.Success;
         }
 
@@ -132,24 +142,44 @@ internal static class OnlineRestoreCommand
             throw new CtlException("no changes were made: the cluster's users have changed. Run the command again");
         }
 
-        await calls.RestoreAsync(image, takesUsers);
-        context.Output.Result($"restored revision {revision} from {file.Path}", result);
+        // Keys expire and locks change hands during the prompt and the upload, so count again just before the commit.
+        await calls.RestoreAsync(
+            image,
+            new() { TakesUsers = context.Get(RestoreUsers), IsOwnBackup = isOwn },
+            async () => preview = await calls.PreviewAsync(image, isOwn)
+        );
+        result["left_out"] = LeftOutReport.ToJson(preview.LeftOut);
+        context.Output.Result(
+            $"restored revision {revision} from {file.Path}{LeftOutReport.Sum(preview.LeftOut, Noun)}",
+            result
+        );
+        LeftOutReport.Show(context, "left out", preview.LeftOut, Noun);
         return Ctl.Success;
     }
 
     /// <summary>
-    /// A cluster knows what happened after its own backup. Any other cluster may have issued more revisions since, and
-    /// the holders of its locks may still run.
+    /// Warns if the backup and the keys that stay exceed the store together. Only the members can count that exactly,
+    /// so a refusal here could be wrong.
     /// </summary>
-    private static RestoreOptions ChooseOptions(
-        CommandContext context,
-        SnapshotFile file,
-        RestoreSummary cluster,
-        long revision
-    ) =>
-        file.Use(reader => reader.Origin)?.Generation.ClusterId == cluster.ClusterId && revision <= cluster.Revision
-            ? RestoreOptions.ForRunningCluster
-            : new RestoreOptions(context.Get(RevisionBump));
+    private static bool WarnOfSize(CommandContext context, RestorePreview preview, RestoreSummary cluster)
+    {
+        var max = new Footprint(cluster.MaxBytes, cluster.MaxMemoryBytes);
+        if (preview.Size.IsWithin(max))
+        {
+            return false;
+        }
+
+        var (needed, admitted, what) =
+            preview.Size.Bytes > max.Bytes
+                ? (preview.Size.Bytes, max.Bytes, "")
+                : (preview.Size.MemoryBytes, max.MemoryBytes, " of memory");
+        context.Output.Warn(
+            $"warning: the backup may not fit. With the leased keys that stay, it takes about {Units.Size(needed)}"
+                + $"{what}, and this cluster admits {Units.Size(admitted)}. Delete such keys first, or raise the "
+                + "limit as docs/operate/sizing.md says"
+        );
+        return true;
+    }
 
     /// <exception cref="CtlException">The restore would open data, or put Consul's keys out of reach.</exception>
     private static AccessPlan PlanAccess(CommandContext context, RestoreSummary cluster, KvView backup)
@@ -190,7 +220,8 @@ internal static class OnlineRestoreCommand
         RestoreSummary now,
         KvView after,
         AccessPlan access,
-        long revision
+        long revision,
+        bool isOwn
     )
     {
         // The present leases keep their records. The backup's count alone would look like a loss of those.
@@ -201,8 +232,13 @@ internal static class OnlineRestoreCommand
             ("keys", $"{now.Keys}", $"{after.CountKeys(KeySpace.User)}{kept}"),
             ("catalog records", $"{now.CatalogRecords}", $"{after.CountKeys(KeySpace.Catalog)}{kept}"),
             ("znode records", $"{now.ZnodeRecords}", $"{after.CountKeys(KeySpace.Znodes)}{kept}"),
-            ("leases", $"{now.Leases}", after.LeaseCount > 0 ? $"kept, and {after.LeaseCount} of the backup" : "kept"),
+            (
+                "leases",
+                $"{now.Leases}",
+                after.LeaseCount > 0 && !isOwn ? $"kept, and {after.LeaseCount} of the backup" : "kept"
+            ),
             ("users", $"{now.Users}", access.KeepsUsers ? "kept" : $"{after.Auth.Users.Count} of the backup"),
+            ("applications", "", access.KeepsUsers ? "kept, with their quotas" : "those of the backup"),
             ("authentication", now.AuthEnabled ? "on" : "off", access.IsEnabled ? "on" : "off"),
             .. from api in (ClientApi[])[ClientApi.Consul, ClientApi.ZooKeeper]
             select (

@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using PaxosStore.Api.Etcd.Admin;
 using PaxosStore.Cli.Output;
 using PaxosStore.Client;
 using PaxosStore.Client.Transport;
@@ -30,6 +31,27 @@ internal sealed class RestoreCalls(CommandContext context, PaxosStoreClient clie
             static (member, request, options) => member.Restore.SummaryAsync(request, options),
             context.Cancellation
         );
+
+    /// <summary>Compares an image with the keys that the cluster's leases hold now.</summary>
+    internal async Task<RestorePreview> PreviewAsync(RestoreImage image, bool isOwnBackup)
+    {
+        var held = new List<HeldKey>();
+        while (true)
+        {
+            var page = await client.Connection.CallAsync(
+                CallKind.Read,
+                new HeldRequest { After = held.Count > 0 ? held[^1].ToWire() : null },
+                static (member, request, options) => member.Restore.HeldAsync(request, options),
+                context.Cancellation
+            );
+            if (page.Keys.Count == 0)
+            {
+                return new RestorePreview(image, isOwnBackup, held, new TimeSpan(page.LogTimeTicks));
+            }
+
+            held.AddRange(page.Keys.Select(key => key.ToHeldKey()));
+        }
+    }
 
     internal Task<BackupReply> RequestBackupAsync() =>
         client.Connection.CallAsync(
@@ -72,24 +94,25 @@ internal sealed class RestoreCalls(CommandContext context, PaxosStoreClient clie
     }
 
     /// <summary>Sends the image and commits it. After an error, the message tells which data the cluster has.</summary>
+    /// <param name="image">The data.</param>
+    /// <param name="commit">The options of a restore, or null for a migration.</param>
+    /// <param name="beforeCommit">Runs after the upload; or null.</param>
     /// <exception cref="CtlException">The restore failed, or its outcome is unknown.</exception>
-    internal async Task RestoreAsync(RestoreImage image, bool takesUsers = false)
+    internal async Task RestoreAsync(
+        RestoreImage image,
+        Step.Types.Commit? commit = null,
+        Func<Task>? beforeCommit = null
+    )
     {
         var id = image.Offer.Id;
-        var commit = image.Offer.IsMigration
-            ? new Step { RestoreId = id, Commit = new() }
-            : new Step
-            {
-                RestoreId = id,
-                Merge = new() { TakesUsers = takesUsers },
-            };
         var hasSentCommit = false;
         try
         {
             await context.Prompts.ShowProgressAsync("sending the data", report => UploadAsync(image, report));
+            await (beforeCommit?.Invoke() ?? Task.CompletedTask);
             context.Cancellation.ThrowIfCancellationRequested();
             hasSentCommit = true;
-            await SendAsync(commit, CancellationToken.None);
+            await SendAsync(new Step { RestoreId = id, Commit = commit ?? new() }, CancellationToken.None);
         }
         catch (Exception e) when (e is PaxosStoreException or OperationCanceledException)
         {

@@ -139,7 +139,7 @@ internal sealed class SnapshotFile : IDisposable
 
     /// <summary>Loads the state that a member would restore. It reads large values from the open file.</summary>
     /// <exception cref="CtlException">The database is damaged.</exception>
-    internal KvView Load() => Use(reader => reader.Load());
+    internal KvView Load(RestoreSource source = RestoreSource.Backup) => Use(reader => reader.Load(source));
 
     /// <summary>Loads the state for a restore into a running cluster.</summary>
     /// <param name="options">See <see cref="KvBackupReader.CreateImage"/>.</param>

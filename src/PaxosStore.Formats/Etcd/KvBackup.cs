@@ -33,6 +33,9 @@ public sealed class KvBackup : IStoreBackup
     /// <summary>The field number of <see cref="KeyLease.EndsWithKeys"/>.</summary>
     internal const int EndsWithKeys = 13;
 
+    /// <summary>The field number of <see cref="KeyLease.Deadline"/>, in ticks of the log's time.</summary>
+    internal const int LeaseDeadline = 12;
+
     /// <summary>The field numbers of a key's <see cref="KeyAttributes"/>.</summary>
     internal const int Flags = 14;
 
@@ -323,6 +326,7 @@ public sealed class KvBackup : IStoreBackup
                 writer.Varint(Ending, (long)lease.Ending);
                 writer.Varint(LeaseOwner, (long)lease.Owner);
                 writer.Varint(EndsWithKeys, lease.EndsWithKeys ? 1 : 0);
+                writer.Varint(LeaseDeadline, lease.Deadline.Ticks);
             })
         );
 

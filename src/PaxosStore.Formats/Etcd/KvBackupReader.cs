@@ -150,8 +150,10 @@ public sealed class KvBackupReader
     }
 
     /// <summary>Returns the state that a member would restore. Its large values stay in the file.</summary>
+    /// <param name="source">Whether the reader is the cluster that wrote the backup.</param>
     /// <exception cref="FormatException">The file is damaged.</exception>
-    public KvView Load() => Check(Restore(new RestoreOptions(RevisionBump: 0)));
+    public KvView Load(RestoreSource source = RestoreSource.Backup) =>
+        Check(Restore(new RestoreOptions(RevisionBump: 0) { Source = source }));
 
     /// <summary>Prepares the state for a restore into a running cluster, under a new ID.</summary>
     /// <param name="options">The options. A bump of 0 makes it a migration; see <see cref="RestoreOffer"/>.</param>
@@ -239,7 +241,6 @@ public sealed class KvBackupReader
             ? ByteCodec.Decode(quotas, QuotaTable.Read)
             : PrefixQuotas.None;
 
-    /// <summary>Reads the leases, as if they were granted at the log time 0.</summary>
     private List<KeyLease> ReadLeases()
     {
         var leases = new List<KeyLease>();
@@ -255,7 +256,10 @@ public sealed class KvBackupReader
             }
 
             var ttl = GetNumber(value, 2);
-            var deadline = ttl == 0 && ending != LeaseEnding.Delete ? TimeSpan.MaxValue : KeyLeases.After(default, ttl);
+            var deadline =
+                ttl == 0 && ending != LeaseEnding.Delete ? TimeSpan.MaxValue
+                : GetNumber(value, KvBackup.LeaseDeadline) is > 0 and var ticks ? new TimeSpan(ticks)
+                : KeyLease.UnknownDeadline;
             leases.Add(
                 new KeyLease(id, ttl, deadline, ending, KeyLeases.NoKeys)
                 {

@@ -57,7 +57,7 @@ public static class AuditedCommands
             QuotaRemoveCommand remove => ("quota remove", $"{remove.Space} {remove.Prefix}"),
             CompactCommand compact => ("compact", $"{compact.Revision}"),
             AlarmCommand alarm => (alarm.Raise ? "alarm raise" : "alarm disarm", alarm.Kind.ToString()),
-            RestoreMergeCommand { TakesUsers: true } restore => ("restore with users", $"{restore.Id:x}"),
+            RestoreCommitCommand { TakesUsers: true } restore => ("restore with users", $"{restore.Id:x}"),
             RestoreEndCommand restore => ("restore", $"{restore.Id:x}"),
             EraseHistoryCommand => ("erase-history", ""),
             SuspendCommand suspend => (suspend.Retires ? "migrate back" : "migrate suspend", ""),

@@ -452,11 +452,8 @@ public sealed partial class ChangeReader(KvView view, Caller? caller, ImmutableA
         if (version.Space == KeySpace.User)
         {
             var key = new EntryContent(Value: null) { Flags = version.Attributes?.Flags ?? 0 };
-            var outline = new EntryState(name, version.ModRevision, key)
-            {
-                IsTemporary = version.Lease != 0 || key.Flags == SemaphoreFlags,
-            };
-            return new SelectedEntry(outline, version.Value);
+            var outline = new EntryState(name, version.ModRevision, key);
+            return new SelectedEntry(TemporaryEntries.MarkKey(outline, version, Present), version.Value);
         }
 
         var path = Encoding.UTF8.GetString(name.Span);
@@ -473,12 +470,9 @@ public sealed partial class ChangeReader(KvView view, Caller? caller, ImmutableA
             IsContainer = znode.IsContainer,
             NextSequence = znode.Children.Created,
         };
-        var state = new EntryState(name, version.ModRevision, content)
-        {
-            IsTemporary = znode.Owner != 0 || znode.TtlMs > 0,
-            Children = znode.Children.Count,
-        };
-        return new SelectedEntry(state, value: null);
+        var state = new EntryState(name, version.ModRevision, content) { Children = znode.Children.Count };
+        var timer = znode.TtlMs > 0 ? new ZnodeTree(view, revision).Live(ZnodeKeys.Of(ZnodeKeys.Timers, path)) : null;
+        return new SelectedEntry(TemporaryEntries.MarkZnode(state, znode, timer, Present), value: null);
     }
 
     private struct PageCollector(ChangeReader reader, EntryFilter filter, long revision, byte[]? end, long maxBytes)

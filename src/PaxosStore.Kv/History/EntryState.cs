@@ -13,6 +13,12 @@ public sealed record EntryState(ReadOnlyMemory<byte> Name, long Revision, EntryC
     /// <summary>Gets whether the entry ends with a lease, a session or a TTL. Every lock does.</summary>
     public bool IsTemporary { get; init; }
 
+    /// <summary>Gets the time with which a temporary entry can return, or null.</summary>
+    public Expiry? Expiry { get; init; }
+
+    /// <summary>Gets why a temporary entry has no <see cref="Expiry"/>.</summary>
+    public LeftOutReason Obstacle { get; init; }
+
     /// <summary>Gets the number of a znode's children.</summary>
     public int Children { get; init; }
 }

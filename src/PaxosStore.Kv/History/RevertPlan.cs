@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Znodes;
 
 namespace PaxosStore.Kv.History;
 
@@ -23,13 +24,14 @@ public sealed record EntryDifference(EntryState? Present, EntryState? Target)
         {
             ({ } now, { } then) when now.Flags != then.Flags => $", flags {now.Flags} -> {then.Flags}",
             ({ } now, { } then) when !now.HasAcl(then.Acl) => ", and the ACL",
+            _ when Target?.Expiry is not null => ", with the rest of its time to live",
             _ => "",
         };
 }
 
 /// <summary>
-/// The writes that put entries back as they were. It leaves out every entry that is temporary, then or now, so that it
-/// neither brings a lock back nor takes one from its holder.
+/// The writes that put entries back as they were. It never touches an entry that is temporary now, so it takes no lock
+/// from its holder. An entry that was temporary returns only with its <see cref="Expiry"/>.
 /// </summary>
 public sealed class RevertPlan
 {
@@ -40,7 +42,16 @@ public sealed class RevertPlan
     );
 
     /// <summary>Compares two lists of keys or znodes.</summary>
-    public RevertPlan(KeySpace space, IEnumerable<EntryState> target, IEnumerable<EntryState> present)
+    /// <param name="space">The key space.</param>
+    /// <param name="target">The entries as they were.</param>
+    /// <param name="present">The entries now.</param>
+    /// <param name="logTime">The present log time. Only a target from a backup can have a deadline before it.</param>
+    public RevertPlan(
+        KeySpace space,
+        IEnumerable<EntryState> target,
+        IEnumerable<EntryState> present,
+        TimeSpan logTime = default
+    )
     {
         Space = space;
         var pairs = new SortedDictionary<ReadOnlyMemory<byte>, EntryDifference>(NameOrder);
@@ -58,10 +69,9 @@ public sealed class RevertPlan
         var different = pairs.Values.Where(IsDifferent).ToList();
         Differences =
         [
-            .. FindWrites(different.Where(pair => pair.Target is not null)),
+            .. FindWrites(different.Where(pair => pair.Target is not null), logTime),
             .. FindDeletes(different.Where(pair => pair.Target is null).Reverse()),
         ];
-        Skipped = different.Count - Differences.Length;
     }
 
     /// <summary>Gets the key space.</summary>
@@ -70,8 +80,11 @@ public sealed class RevertPlan
     /// <summary>Gets the changes, in the order in which they must be made.</summary>
     public ImmutableArray<EntryDifference> Differences { get; }
 
-    /// <summary>Gets the number of entries that differ, but are temporary or depend on a temporary znode.</summary>
-    public int Skipped { get; }
+    /// <summary>Gets the entries that differ, but are temporary or depend on a temporary znode.</summary>
+    public LeftOut LeftOut { get; } = new();
+
+    /// <summary>Gets the number of those.</summary>
+    public int Skipped => (int)LeftOut.Total;
 
     /// <summary>Splits the changes into commands, which must be applied in this order.</summary>
     public IEnumerable<RevertCommand> Commands()
@@ -80,7 +93,7 @@ public sealed class RevertPlan
         var bytes = 0L;
         foreach (var difference in Differences)
         {
-            var step = new RevertStep(difference.Name, difference.Present?.Revision ?? 0, difference.Target?.Content);
+            var step = ToStep(difference);
             if (steps.Count == RevertCommand.MaxSteps || (steps.Count > 0 && bytes + step.Bytes > MaxCommandBytes))
             {
                 yield return new RevertCommand(Space, steps.DrainToImmutable());
@@ -97,6 +110,21 @@ public sealed class RevertPlan
         }
     }
 
+    private static RevertStep ToStep(EntryDifference difference)
+    {
+        // A parent that was deleted has taken its counter along, and may have issued more numbers before that.
+        var content = difference.Target?.Content;
+        if (difference.Present is null && content is { NextSequence: > 0 and var next })
+        {
+            content = content with { NextSequence = next + NumberMargin.For(next) };
+        }
+
+        return new RevertStep(difference.Name, difference.Present?.Revision ?? 0, content)
+        {
+            Expiry = difference.Target?.Expiry,
+        };
+    }
+
     private static bool IsDifferent(EntryDifference pair) =>
         pair is not { Present: { } present, Target: { } target }
         || present.IsTemporary != target.IsTemporary
@@ -105,36 +133,52 @@ public sealed class RevertPlan
     private static ReadOnlyMemory<byte> ParentOf(ReadOnlyMemory<byte> path) =>
         path[..Math.Max(0, path.Span.LastIndexOf((byte)'/'))];
 
-    private IEnumerable<EntryDifference> FindWrites(IEnumerable<EntryDifference> pairs)
+    private IEnumerable<EntryDifference> FindWrites(IEnumerable<EntryDifference> pairs, TimeSpan logTime)
     {
         // The znodes that will be missing or temporary after the revert. Skip their children too: a create below a
         // missing or ephemeral parent would fail the whole command.
         var closed = new SortedSet<ReadOnlyMemory<byte>>(NameOrder);
         foreach (var pair in pairs)
         {
-            var lacksParent = Space == KeySpace.Znodes && pair.Present is null && closed.Contains(ParentOf(pair.Name));
-            if (!lacksParent && !pair.Target!.IsTemporary && pair.Present is not { IsTemporary: true })
+            var isZnode = Space == KeySpace.Znodes;
+            LeftOutReason? obstacle = pair switch
+            {
+                { Present.IsTemporary: true } => LeftOutReason.Held,
+                { Target: { IsTemporary: true, Expiry: null } target } => target.Obstacle,
+                { Target: { Expiry: { } expiry, Children: 0 } } when expiry.Deadline <= logTime =>
+                    LeftOutReason.Expired,
+                { Target.IsTemporary: true, Present: not null } when isZnode => LeftOutReason.Dependent,
+                { Present: null } when isZnode && closed.Contains(ParentOf(pair.Name)) => LeftOutReason.Dependent,
+                _ => null,
+            };
+            if (obstacle is not { } reason)
             {
                 yield return pair;
+                continue;
             }
-            else if (pair.Present is null or { IsTemporary: true })
+
+            LeftOut.Add(reason);
+            if (pair.Present is null or { IsTemporary: true })
             {
                 closed.Add(pair.Name);
             }
         }
     }
 
-    private static IEnumerable<EntryDifference> FindDeletes(IEnumerable<EntryDifference> pairs)
+    private IEnumerable<EntryDifference> FindDeletes(IEnumerable<EntryDifference> pairs)
     {
         var deletedChildren = new SortedDictionary<ReadOnlyMemory<byte>, int>(NameOrder);
         foreach (var pair in pairs)
         {
-            if (!pair.Present!.IsTemporary && pair.Present.Children <= deletedChildren.GetValueOrDefault(pair.Name))
+            if (pair.Present!.IsTemporary || pair.Present.Children > deletedChildren.GetValueOrDefault(pair.Name))
             {
-                var parent = ParentOf(pair.Name);
-                deletedChildren[parent] = deletedChildren.GetValueOrDefault(parent) + 1;
-                yield return pair;
+                LeftOut.Add(pair.Present.IsTemporary ? LeftOutReason.Held : LeftOutReason.Dependent);
+                continue;
             }
+
+            var parent = ParentOf(pair.Name);
+            deletedChildren[parent] = deletedChildren.GetValueOrDefault(parent) + 1;
+            yield return pair;
         }
     }
 }

@@ -232,7 +232,11 @@ internal sealed class KvState(Action<KvState, KeyLease> endLease)
             Store.CompactAll(bump);
         }
 
-        Store.Leases.Restart(LogTime);
+        if (options.Source != RestoreSource.OwnBackup)
+        {
+            Store.Leases.Restart(LogTime);
+        }
+
         var keepsSignedTokens = bump == 0 && Auth.Enabled;
         return new KvState(endLease)
         {

@@ -32,6 +32,9 @@ internal sealed record KeyLease(
     ImmutableSortedSet<byte[]> Keys
 )
 {
+    /// <summary>The deadline of a lease in a backup that records none, as those of etcd and of version 0.2.</summary>
+    public static TimeSpan UnknownDeadline => TimeSpan.Zero;
+
     /// <summary>The <see cref="Grantee.Hash"/> of whoever asked for the lease.</summary>
     public ulong Owner { get; init; }
 

@@ -2,12 +2,13 @@ using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Consul;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Kv.Space;
 using static PaxosStore.Kv.Consul.CatalogKeys;
 
 namespace PaxosStore.Kv.Restore;
 
 /// <summary>
-/// Carries users, roles, tokens and Consul's ACL records over a restore; see <see cref="RestoreMerge"/>.
+/// Carries users, roles, tokens, applications and Consul's ACL records over a restore; see <see cref="RestoreMerge"/>.
 /// </summary>
 internal sealed class KeptAccess(KvState present, KvState next, bool takesUsers, bool mayOpenAccess)
 {
@@ -56,6 +57,26 @@ internal sealed class KeptAccess(KvState present, KvState next, bool takesUsers,
             : next.Auth.Enabled ? present.Auth.Switch(on: true)
             : present.Auth;
         next.Auth = auth.With(Settings!);
+    }
+
+    /// <summary>
+    /// Keeps the present quotas that name an application, and takes the name from the backup's others. Such a name
+    /// decides which znodes a user reaches. With the backup's, a user who was confined since would reach all again.
+    /// </summary>
+    public void KeepApplications()
+    {
+        if (!KeepsUsers)
+        {
+            return;
+        }
+
+        var kept = present.Store.Quotas.All.RemoveAll(quota => quota.Application.Length == 0);
+        var saved = next
+            .Store.Quotas.All.Where(quota => !kept.Any(quota.Overlaps))
+            .Select(quota => quota with { Application = "" });
+        var table = QuotaTable.Create(kept.Concat(saved).Take(PrefixQuota.MaxCount));
+        next.Budget.Record(table.Work + ((long)kept.Length * next.Store.Quotas.All.Length));
+        next.Store.Prefixes = next.Store.Measure(table, next.Budget);
     }
 
     /// <summary>Replaces the backup's ACL records, from which Consul's API derives users and roles.</summary>

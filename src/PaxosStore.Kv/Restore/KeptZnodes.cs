@@ -12,35 +12,42 @@ internal sealed class KeptZnodes(KvState present, KvState next, bool keepsAcls)
 
     private readonly ZnodeTree _now = new(present.Store.Reader, present.Store.Revision);
 
-    /// <summary>
-    /// Gives each znode whose data goes back a new version, or caches would take the restored data for outdated. An ACL
-    /// holds passwords and rights that may have been revoked, so it stays, unless it protects nothing.
-    /// </summary>
+    /// <summary>Continues the versions and ACLs of the znodes that exist in both states.</summary>
     public void KeepVersionsAndAcls()
     {
         foreach (var record in NodeTables.SelectMany(Changed).Where(record => record.Lease == 0))
         {
-            var (edit, path) = (new ZnodeEdit(next), ZnodeKeys.GetPath(record.Key));
-            if (edit.Find(path) is not { } saved)
-            {
-                continue;
-            }
-
-            var now = Znode.Decode(record.Value.Read());
-            var acl = keepsAcls && now.Acl != default ? now.Acl : saved.Acl;
-            var isSame =
-                now.Data.HasValue == saved.Data.HasValue
-                && now.Data.GetValueOrDefault().Span.SequenceEqual(saved.Data.GetValueOrDefault().Span);
-            var node = saved with
-            {
-                Acl = acl,
-                Aversion = Math.Max(now.Aversion, saved.Aversion) + (acl == now.Acl ? 0 : 1),
-                Version = Math.Max(now.Version, saved.Version) + (isSame ? 0 : 1),
-                Mzxid = isSame ? Math.Max(now.Mzxid, saved.Mzxid) : edit.Zxid,
-            };
-            edit.Put(path, node, ZnodeChange.None);
-            edit.Commit();
+            KeepVersionAndAcl(record);
         }
+    }
+
+    /// <summary>
+    /// Gives a znode whose data goes back a new version, or caches would take the restored data for outdated. An ACL
+    /// holds passwords and rights that may have been revoked, so it stays, unless it protects nothing.
+    /// </summary>
+    /// <param name="record">A record of the znode that is newer than the backup.</param>
+    public void KeepVersionAndAcl(KeyVersion record)
+    {
+        var (edit, path) = (new ZnodeEdit(next), ZnodeKeys.GetPath(record.Key));
+        if (edit.Find(path) is not { } saved)
+        {
+            return;
+        }
+
+        var now = Znode.Decode(record.Value.Read());
+        var acl = keepsAcls && now.Acl != default ? now.Acl : saved.Acl;
+        var isSame =
+            now.Data.HasValue == saved.Data.HasValue
+            && now.Data.GetValueOrDefault().Span.SequenceEqual(saved.Data.GetValueOrDefault().Span);
+        var node = saved with
+        {
+            Acl = acl,
+            Aversion = Math.Max(now.Aversion, saved.Aversion) + (acl == now.Acl ? 0 : 1),
+            Version = Math.Max(now.Version, saved.Version) + (isSame ? 0 : 1),
+            Mzxid = isSame ? Math.Max(now.Mzxid, saved.Mzxid) : edit.Zxid,
+        };
+        edit.Put(path, node, ZnodeChange.None);
+        edit.Commit();
     }
 
     /// <summary>Adds an ephemeral znode, and those of its ancestors that the backup lacks.</summary>

@@ -141,8 +141,6 @@ public sealed record RestorePieceCommand(ulong Id, long Offset, ReadOnlyMemory<b
 /// <param name="Id">The ID of the restore.</param>
 public abstract record RestoreEndCommand(ulong Id) : RestoreStepCommand
 {
-    private protected virtual bool WantsUsers => false;
-
     internal sealed override KvResult Apply(KvState state)
     {
         if (state.Restore is not { } restore || restore.Offer.Id != Id)
@@ -157,7 +155,7 @@ public abstract record RestoreEndCommand(ulong Id) : RestoreStepCommand
         // The cluster keeps its own feature level, so its members may still run, or return to, a version of that level.
         // Such a version would misread the data of a higher level. Keep the pieces, because clients retry this error,
         // and would otherwise report only that the restore is unknown.
-        if (restored?.Cluster.Settings.FeatureLevel > state.Cluster.Settings.FeatureLevel)
+        if (restored is not null && !state.Cluster.CanTakeDataOf(restored.Cluster))
         {
             return new RefusedResult(KvErrorCode.FeatureLevelTooLow);
         }
@@ -179,63 +177,72 @@ public abstract record RestoreEndCommand(ulong Id) : RestoreStepCommand
             return new RefusedResult(KvErrorCode.StoreInUse);
         }
 
-        if (!restore.Offer.IsMigration && Merges(state))
-        {
-            return KvResult.Of(RestoreMerge.Apply(state, restored, restore.Offer, WantsUsers));
-        }
+        return KvResult.Of(
+            restore.Offer.IsMigration ? Replace(state, restored, restore.Offer) : Merge(state, restored, restore.Offer)
+        );
+    }
 
+    /// <summary>Takes the restored state as it is.</summary>
+    private protected static KvErrorCode Replace(KvState state, KvState restored, RestoreOffer offer)
+    {
         // A source from before an API was closed would open that API again.
-        if (!restore.Offer.MayOpenAccess)
+        if (!offer.MayOpenAccess)
         {
             if (state.Auth.Apis.KeepClosed(state.Auth.Enabled, restored.Auth) is not { } apis)
             {
-                return new RefusedResult(KvErrorCode.RestoreOpensAccess);
+                return KvErrorCode.RestoreOpensAccess;
             }
 
             restored.Auth = restored.Auth.With(apis);
         }
 
-        state.ReplaceData(restored, restore.Offer);
-        return new DoneResult();
+        state.ReplaceData(restored, offer);
+        return KvErrorCode.None;
     }
 
-    private protected abstract bool Merges(KvState state);
+    /// <summary>Ends a restore that is no migration.</summary>
+    private protected abstract KvErrorCode Merge(KvState present, KvState next, RestoreOffer offer);
 }
 
 /// <summary>
-/// Ends a migration's copy. In a log of feature level 1 it also ends a restore, and then keeps nothing.
-/// </summary>
-/// <param name="Id">The ID of the restore.</param>
-public sealed record RestoreCommitCommand(ulong Id) : RestoreEndCommand(Id)
-{
-    internal const byte Tag = 56;
-
-    internal static RestoreCommitCommand Read(ref ByteReader reader) => new(reader.Fixed64());
-
-    internal override void Write(ByteWriter writer) => writer.Byte(Tag).Fixed64(Id);
-
-    private protected override bool Merges(KvState state) => state.Cluster.Settings.FeatureLevel >= FeatureLevel.Second;
-}
-
-/// <summary>
-/// Ends a restore. The store keeps its leases, its counters and its users; see <see cref="RestoreMerge"/>.
+/// Ends a migration's copy or a restore. In a restore, the store keeps its leases, its counters and its users; see
+/// <see cref="RestoreMerge"/>.
 /// </summary>
 /// <param name="Id">The ID of the restore.</param>
 /// <param name="TakesUsers">Whether users, roles, tokens and ACLs come from the backup instead.</param>
-public sealed record RestoreMergeCommand(ulong Id, bool TakesUsers = false) : RestoreEndCommand(Id)
+/// <param name="IsOwnBackup">Whether the image was read as a <see cref="RestoreSource.OwnBackup"/>.</param>
+public sealed record RestoreCommitCommand(ulong Id, bool TakesUsers = false, bool IsOwnBackup = false)
+    : RestoreEndCommand(Id)
 {
-    internal const byte Tag = 80;
-
-    private protected override bool WantsUsers => TakesUsers;
+    internal const byte Tag = 100;
 
     /// <inheritdoc/>
-    public override int RequiredLevel() => FeatureLevel.Second;
+    public override int RequiredLevel() => FeatureLevel.Third;
 
-    internal static RestoreMergeCommand Read(ref ByteReader reader) => new(reader.Fixed64(), reader.Flag());
+    internal static RestoreCommitCommand Read(ref ByteReader reader) =>
+        new(reader.Fixed64(), reader.Flag(), reader.Flag());
 
-    internal override void Write(ByteWriter writer) => writer.Byte(Tag).Fixed64(Id).Flag(TakesUsers);
+    internal override void Write(ByteWriter writer) => writer.Byte(Tag).Fixed64(Id).Flag(TakesUsers).Flag(IsOwnBackup);
 
-    private protected override bool Merges(KvState state) => true;
+    private protected override KvErrorCode Merge(KvState present, KvState next, RestoreOffer offer)
+    {
+        var merge = new RestoreMerge(present, next, offer, TakesUsers);
+        if (merge.Access.Validate() is not KvErrorCode.None and var error)
+        {
+            return error;
+        }
+
+        // These two note the backup's revision and its deadlines, which the merge moves.
+        var deleted = IsOwnBackup ? new DeletedNumbers(present, next) : null;
+        var expiring = IsOwnBackup ? new ExpiringKeys(present, next) : null;
+        merge.Begin();
+        deleted?.Skip(merge.Znodes);
+        expiring?.TakeOut();
+        merge.KeepPresent();
+        expiring?.PutBack();
+        merge.Access.KeepApplications();
+        return merge.Commit();
+    }
 }
 
 /// <summary>Drops a restore, unless it has been committed. Afterwards its outcome is final.</summary>

@@ -5,32 +5,37 @@ namespace PaxosStore.Kv.Restore;
 
 /// <summary>
 /// Gives a running store the data of a backup, together with all that must not go back in time: who may do what, who
-/// holds which lock, and how far the counters have counted.
+/// holds which lock, and how far the counters have counted. <see cref="RestoreCommitCommand"/> calls the steps.
 /// </summary>
 /// <remarks>
-/// It copies from the present state into the restored one, so a refusal changes nothing. Its work is linear in the
-/// present state, as that of the last piece is in the restored one.
+/// It copies from the present state into the restored one, so a refusal changes nothing. Its work is linear in both
+/// states.
 /// </remarks>
-internal static class RestoreMerge
+internal sealed class RestoreMerge(KvState present, KvState next, RestoreOffer offer, bool takesUsers)
 {
-    public static KvErrorCode Apply(KvState present, KvState next, RestoreOffer offer, bool takesUsers)
-    {
-        var access = new KeptAccess(present, next, takesUsers, offer.MayOpenAccess);
-        if (access.Validate() is not KvErrorCode.None and var error)
-        {
-            return error;
-        }
+    public KeptAccess Access { get; } = new(present, next, takesUsers, offer.MayOpenAccess);
 
-        var leases = new KeptLeases(present, next, access.KeepsUsers);
-        var znodes = new KeptZnodes(present, next, keepsAcls: !takesUsers);
-        next.BeginToSucceed(present, offer);
+    public KeptZnodes Znodes { get; } = new(present, next, keepsAcls: !takesUsers);
+
+    /// <summary>Moves the restored state to the present time and past the present revision.</summary>
+    public void Begin() => next.BeginToSucceed(present, offer);
+
+    /// <summary>Adds the present users, leases and counters.</summary>
+    public void KeepPresent()
+    {
+        var leases = new KeptLeases(present, next, Access.KeepsUsers);
         leases.EndDuplicates();
-        access.KeepUsers();
+        Access.KeepUsers();
         leases.KeepLeases();
-        access.KeepAclRecords();
-        znodes.KeepVersionsAndAcls();
-        leases.KeepKeys(znodes);
-        znodes.KeepCounters();
+        Access.KeepAclRecords();
+        Znodes.KeepVersionsAndAcls();
+        leases.KeepKeys(Znodes);
+        Znodes.KeepCounters();
+    }
+
+    /// <summary>Replaces the present data, unless the result is too large.</summary>
+    public KvErrorCode Commit()
+    {
         next.Skip(1);
 
         // Each state fits by itself, but the keys of the present leases may fill what the backup fills too.

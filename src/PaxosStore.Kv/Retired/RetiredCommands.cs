@@ -13,6 +13,8 @@ internal static class RetiredCommands
     public static KvCommand Read(byte tag, ref ByteReader reader) =>
         tag switch
         {
+            RestoreCommitV2.Tag => RestoreCommitV2.Read(ref reader),
+            RestoreMergeV2.Tag => RestoreMergeV2.Read(ref reader),
             _ => throw ByteReader.Malformed("command is unknown"),
         };
 

@@ -209,6 +209,18 @@ internal sealed class ZnodeEdit
         });
     }
 
+    /// <summary>Lets the time of a TTL node end at a deadline, unless it ends earlier.</summary>
+    public void ShortenTimer(string path, TimeSpan deadline) =>
+        _steps.Add(() =>
+        {
+            // A timer that has no second left would count as endless in a backup.
+            var end = deadline > State.LogTime ? deadline : State.LogTime + TimeSpan.FromTicks(1);
+            if (end < FindTimer(path)?.Deadline)
+            {
+                SetTimer(path, end);
+            }
+        });
+
     /// <summary>Deletes a znode that exists and has no children.</summary>
     public void Delete(string path)
     {

@@ -1,5 +1,7 @@
+using PaxosStore.Testing;
 using PaxosStore.Testing.Blackbox;
 using PaxosStore.Testing.Blackbox.Clients;
+using PaxosStore.Testing.Checkers;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cluster.Tests.Blackbox;
@@ -65,6 +67,71 @@ public sealed class LockSuccessionTests
         {
             member.Kill();
             Directory.Delete(member.DataDirectory, recursive: true);
+        }
+    }
+
+    /// <summary>
+    /// The backup has a holder of each lock. Only the facade's lock is a plain key that expires, so only it may return.
+    /// Two keys that nobody renews mark the log's time: one ends before that lock can, and one after it must.
+    /// </summary>
+    [Theory]
+    [InlineData(3)]
+    [InlineData(15)]
+    public async Task A_released_lock_returns_for_no_longer_than_its_time_and_never_beside_a_holder(int seconds)
+    {
+        var ports = new ApiPorts();
+        await using var cluster = TestCluster.Prepare(
+            new ClusterPlan("lock-return", 1) { Target = Target.PaxosStore, FlagsOf = _ => ports.Allocate("n1") }
+        );
+        var (backup, timeout) = (Path.Combine(cluster.Directory, "backup"), TimeSpan.FromSeconds(seconds));
+        string[] online = ["--endpoints", cluster.Members[0].ClientUrl];
+        var locks = new LockSuccession(new ClusterAccess(cluster, ports, new Credentials(), Password: null));
+        await cluster.RunAsync(async () =>
+        {
+            await cluster.StartAllAsync();
+            await MarkAsync("mark/before");
+            await locks.HoldThroughAsync(
+                "a backup",
+                () => PaxosctlAsync(["snapshot", "save", backup, .. online]),
+                timeout
+            );
+            await MarkAsync("mark/after");
+
+            await RestoreAsync();
+            var keys = await ListLeasedAsync();
+            Assert.All(keys, key => Assert.Matches("^(mark/|locks/http)", key));
+            Assert.True(keys.Contains(TransactionChecker.LockKey) || !keys.Contains("mark/before"));
+            await Poll.UntilAsync(
+                "the time of the backup's locks has passed",
+                async () => !(keys = await ListLeasedAsync()).Contains("mark/after"),
+                TimeSpan.FromSeconds(90)
+            );
+            Assert.Empty(keys);
+
+            // This backup has the holders themselves, with all their time left, and their rivals.
+            await locks.HoldThroughAsync("a restore of a fresh backup", SaveAndRestoreAsync, timeout);
+            await locks.HoldThroughAsync("a restore of their predecessors", RestoreAsync, timeout);
+            var violations = locks.Check().ToList();
+            Assert.True(violations.Count == 0, string.Join('\n', violations));
+        });
+
+        Task MarkAsync(string key) => PaxosctlAsync(["put", key, "mark", "--ttl", $"{seconds}", .. online]);
+
+        Task RestoreAsync() => PaxosctlAsync(["restore", backup, "--yes", "--no-save", .. online]);
+
+        async Task SaveAndRestoreAsync()
+        {
+            File.Delete(backup);
+            await PaxosctlAsync(["snapshot", "save", backup, .. online]);
+            await RestoreAsync();
+        }
+
+        async Task<List<string>> ListLeasedAsync()
+        {
+            using var client = cluster.Connect(cluster.Members[0]);
+            var all = Google.Protobuf.ByteString.CopyFrom(0);
+            var reply = await client.Kv.RangeAsync(new() { Key = all, RangeEnd = all });
+            return [.. reply.Kvs.Where(kv => kv.Lease != 0).Select(kv => kv.Key.ToStringUtf8())];
         }
     }
 

@@ -132,6 +132,27 @@ public class RestoreCheckerTests
         Assert.All(verdict.Violations, found => Assert.StartsWith(violation, found, StringComparison.Ordinal));
     }
 
+    [Theory]
+    [InlineData(99, true, "")]
+    [InlineData(99, false, "lease -8 never ended")]
+    [InlineData(2, true, "the restore kept")]
+    public void A_key_that_expires_returns_as_a_new_write_and_ends(long revision, bool ends, string violation)
+    {
+        var put = Writes[0] with { Lease = 7 };
+        var restore = Restore with
+        {
+            Backup = Backup with { Keys = [], Expiring = [Saved] },
+            Kept = [Saved with { Revision = revision, CreateRevision = revision }],
+        };
+        var log = Log("2 a v1", "3 a v2") with { Restore = restore };
+        log = ends ? log with { Changes = [.. log.Changes, new KeyChange(101, "a", null)] } : log;
+
+        var verdict = LeaseChecker.Check([put], log, new Dictionary<long, long>(), allEnded: true);
+
+        Assert.Equal(violation == "", verdict.IsClean);
+        Assert.StartsWith(violation, verdict.Violations.FirstOrDefault(""), StringComparison.Ordinal);
+    }
+
     /// <summary>Returns the names of the checkers that reject the history.</summary>
     private static string Rejecting(LogDump log, params Operation[] more)
     {

@@ -93,8 +93,20 @@ public class SessionCheckerTests
     public void A_closed_session_and_its_lock_are_gone(SessionStep step, int call, string rules) =>
         Assert.Equal(
             rules,
-            Check(Step("a", Close, 1_500, Yes), Step("a", step, call, Yes with { Token = 6, Holder = "a" }))
+            Check(
+                Step("a", Close, 1_500, Yes),
+                Step("a", step, call, Yes with { Token = step == Inspect ? 5 : 6, Holder = "a" })
+            )
         );
+
+    [Fact]
+    public void A_key_that_a_restore_has_written_again_is_not_held_by_the_session_that_it_names()
+    {
+        var returned = Step("b", Inspect, 1_600, new(Token: 9, Holder: "a"));
+
+        Assert.Equal("", Check(Step("a", Close, 1_500, Yes), returned));
+        Assert.Equal("early", Check(returned));
+    }
 
     [Fact]
     public void An_expired_session_does_not_come_back() =>

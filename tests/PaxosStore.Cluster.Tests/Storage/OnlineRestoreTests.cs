@@ -17,6 +17,8 @@ public sealed class OnlineRestoreTests(ITestOutputHelper output)
 
     private static readonly TimeSpan Limit = TimeSpan.FromSeconds(60);
 
+    private readonly Random _random = new(TestEnvironment.Seed ?? 1);
+
     [Fact]
     public async Task All_members_end_with_the_old_or_the_new_state()
     {
@@ -31,7 +33,12 @@ public sealed class OnlineRestoreTests(ITestOutputHelper output)
             var state = 1;
             for (var round = 0; round < rounds; round++)
             {
-                state = await RestoreAsync(cluster, 1 - state, onlyThroughLeader: round % 2 == 1);
+                state = await RestoreAsync(
+                    cluster,
+                    1 - state,
+                    onlyThroughLeader: round % 2 == 1,
+                    aimsAtCommit: round % 4 is 0 or 3
+                );
             }
         });
     }
@@ -77,14 +84,13 @@ public sealed class OnlineRestoreTests(ITestOutputHelper output)
     }
 
     /// <summary>Returns the state that all members have afterwards.</summary>
-    private async Task<int> RestoreAsync(TestCluster cluster, int wanted, bool onlyThroughLeader)
+    private async Task<int> RestoreAsync(TestCluster cluster, int wanted, bool onlyThroughLeader, bool aimsAtCommit)
     {
         var leader = await cluster.LeaderAsync(Limit);
         async Task<ulong> AppliedAsync() =>
             (await cluster.Clients[leader].Maintenance.StatusAsync(new())).RaftAppliedIndex;
 
-        // Half of the kills aim at the commit.
-        var slots = Random.Shared.Next(2) == 0 ? Random.Shared.Next(1, Keys) : Random.Shared.Next(Keys - 2, Keys + 2);
+        var slots = aimsAtCommit ? _random.Next(Keys - 2, Keys + 2) : _random.Next(1, Keys);
         var killAt = await AppliedAsync() + (ulong)slots;
         MemberProcess[] endpoints =
         [

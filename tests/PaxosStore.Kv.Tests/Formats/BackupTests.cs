@@ -136,7 +136,11 @@ public class BackupTests
                         Assert.Equal(EventsFrom(machine.State, start), EventsFrom(restored, start));
                     }
 
-                    Assert.Equal(backup, Write(restored));
+                    // Only the cluster that wrote a backup keeps the deadlines of its leases.
+                    Assert.Equal(
+                        backup,
+                        Write(Read(backup, new(RevisionBump: 0) { Source = RestoreSource.OwnBackup }))
+                    );
 
                     // The store frees compacted versions gradually, which must not change any result. Skip states with
                     // a zero-second lease, because the next batch would delete its keys.

@@ -78,12 +78,13 @@ public class RevertTests
     }
 
     [Fact]
-    public void A_lock_is_neither_brought_back_nor_taken_from_its_holder()
+    public void A_lock_is_not_taken_from_its_holder_and_an_old_one_stays_away()
     {
         _machine.Run(new LeaseGrantCommand(1, 60));
         _machine.Put("taken", "free");
         var before = _machine.Put("released", "a", lease: 1).Revision;
         _machine.Delete("released");
+        _machine.ClockOffsetMs += 61_000;
         _machine.Put("new", "b", lease: 1);
         var taken = _machine.Put("taken", "b", lease: 1).Revision;
 
@@ -91,6 +92,28 @@ public class RevertTests
 
         Assert.Equal((0, 3), (plan.Differences.Length, plan.Skipped));
         Assert.Equal(KvErrorCode.EntryChanged, Refusal(new(KeySpace.User, [new(Bytes.Of("taken"), taken, null)])));
+    }
+
+    [Fact]
+    public void The_history_brings_a_key_back_only_while_its_lease_tells_the_time()
+    {
+        _machine.Run(new LeaseGrantCommand(1, 60));
+        _machine.Put("leased", "a", lease: 1);
+        var before = _machine.Run(new WriteCommand(new PutOp(Bytes.Of("ttl"), default) { TtlSeconds = 60 })).Revision;
+        _machine.Run(new WriteCommand(new DeleteRangeOp(Bytes.AllKeys)));
+
+        var plan = Plan(Keys, before);
+        Revert(plan);
+
+        Assert.Equal(new(LeftOutReason.UnknownTime, 1), Assert.Single(plan.LeftOut.Counts));
+        _machine.Tick(59);
+        _machine.Run(new LeaseKeepAliveCommand([1]));
+        Assert.Equal(["leased=a"], Contents(Keys));
+        _machine.Tick(1);
+
+        // The same plan, confirmed too late, writes nothing.
+        Revert(plan);
+        Assert.Empty(Contents(Keys));
     }
 
     [Fact]
@@ -249,7 +272,10 @@ public class RevertTests
                         result
                             is RefusedResult
                             {
-                                Code: KvErrorCode.Corrupt or KvErrorCode.NoSpace or KvErrorCode.Suspended
+                                Code: KvErrorCode.Corrupt
+                                    or KvErrorCode.NoSpace
+                                    or KvErrorCode.QuotaExceeded
+                                    or KvErrorCode.Suspended
                             }
                     )
                 )

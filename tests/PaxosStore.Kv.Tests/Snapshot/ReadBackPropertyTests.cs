@@ -57,14 +57,15 @@ public class ReadBackPropertyTests
         [
             typeof(RestorePieceCommand),
             typeof(RestoreCommitCommand),
-            typeof(RestoreMergeCommand),
+            typeof(Retired.RestoreCommitV2),
+            typeof(Retired.RestoreMergeV2),
             typeof(SwitchCommand),
         ];
         var missing = CommandTypes.Except(accepted).Except(needSnapshot);
 
         // Some commands seldom succeed, so the test goes on until each has.
         var histories = states / StatesPerHistory;
-        var seeds = Enumerable.Range(0, 5 * histories).TakeWhile(seed => seed < histories || missing.Any());
+        var seeds = Enumerable.Range(0, 20 * histories).TakeWhile(seed => seed < histories || missing.Any());
         Assert.All(seeds, seed => RunHistory(seed, accepted));
 
         Assert.Empty(missing);

@@ -12,7 +12,7 @@ using PaxosStore.Kv.Znodes;
 namespace PaxosStore.Kv.Tests;
 
 /// <summary>No restore revives a credential, ends a lease early, or repeats a number.</summary>
-public class RestoreMergeTests
+public partial class RestoreMergeTests
 {
     private static readonly ImmutableSortedDictionary<string, string> NoTexts = ExtremeCommandTests
         .RegisterNode
@@ -304,7 +304,7 @@ public class RestoreMergeTests
     [Fact]
     public void A_full_store_restores_its_own_backup_but_not_one_that_leaves_no_space_for_its_leases()
     {
-        Run(new PublishSettingsCommand(1, new PublishedSettings(2, 2, 8 << 20, Retention.Default)));
+        Run(new PublishSettingsCommand(1, new PublishedSettings(3, 3, 8 << 20, Retention.Default)));
         Run(new ConfigureCommand([1]));
         Run(new LeaseGrantCommand(5, 3_600));
         Fill("old", lease: 0);
@@ -313,6 +313,8 @@ public class RestoreMergeTests
         Fill("new", lease: 5);
         var keys = _store.All().Count;
 
+        Assert.False(Preview(withoutLeases).Size.IsWithin(_store.View.MaxRestore));
+        Assert.True(Preview(Save()).Size.IsWithin(_store.View.MaxRestore));
         Assert.Equal(KvErrorCode.NoSpace, TryRestore(_store, ImageOf(withoutLeases, "own")));
         Restore(Save());
 
@@ -355,7 +357,7 @@ public class RestoreMergeTests
     private static StateMachineHarness NewStore()
     {
         var store = new StateMachineHarness { ClockOffsetMs = 1_800_000_000_000 };
-        store.RaiseLevel(FeatureLevel.Second);
+        store.RaiseLevel(FeatureLevel.Latest);
         return store;
     }
 
@@ -365,12 +367,14 @@ public class RestoreMergeTests
         [
             new RestoreBeginCommand(image.Offer),
             .. image.Pieces(),
-            new RestoreMergeCommand(image.Offer.Id, takesUsers),
+            new RestoreCommitCommand(image.Offer.Id, takesUsers, IsOwn(image)),
         ];
         return steps
             .Select(step => store.Try(step with { Caller = Caller.Member }))
             .FirstOrDefault(error => error != KvErrorCode.None);
     }
+
+    private static bool IsOwn(RestoreImage image) => !image.View.Cluster.AwaitsRevisionJump;
 
     private byte[] Save() => BackupTests.Write(_store.State);
 

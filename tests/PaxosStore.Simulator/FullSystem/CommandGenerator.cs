@@ -170,6 +170,10 @@ internal sealed class CommandGenerator
                 NextSequence = (int)Next(typeof(int))!,
             },
             RevertStep step when OneIn(3) => step with { Content = null },
+            RevertStep { Content.Flags: > 0 } step => step with
+            {
+                Expiry = new Expiry(step.Name.Length, new TimeSpan(step.SeenRevision), TimeSpan.MaxValue),
+            },
             AclToken token => token with
             {
                 Grants = NextArray<AclGrant>(null),

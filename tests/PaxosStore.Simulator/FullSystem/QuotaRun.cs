@@ -3,6 +3,7 @@ using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv;
 using PaxosStore.Kv.History;
 using PaxosStore.Kv.Machine;
+using PaxosStore.Kv.Mvcc;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Restore;
 using PaxosStore.Kv.Snapshot;
@@ -149,11 +150,35 @@ internal sealed class QuotaRun(ulong seed, Trace trace) : IRun
         [
             new RestoreBeginCommand(image.Offer),
             .. image.Pieces(),
-            new RestoreCommitCommand(image.Offer.Id),
+            new RestoreCommitCommand(image.Offer.Id, IsOwnBackup: true),
         ];
+        var before = View;
+        var preview = new RestorePreview(image, isOwnBackup: true, HeldKey.List(before, after: null), before.LogTime);
         Require(commands.All(command => Apply(command) is DoneResult), "restore refused", "of the store's own backup");
         Require(View.Quotas.All.SequenceEqual(image.View.Quotas.All), "quota lost", "in a restore");
+        CheckLeasedKeys(before, image.View, preview);
         Counters.Restores++;
+    }
+
+    /// <summary>A present key keeps its lease. One of the backup returns as a new write, and gains no time.</summary>
+    private void CheckLeasedKeys(KvView before, KvView backup, RestorePreview preview)
+    {
+        var lost = ListKeys(backup).Count(saved => View.Find(saved.Key)?.Value.SequenceEqual(saved.Value) != true);
+        Require(lost <= preview.LeftOut.Total, "key lost silently", $"{lost} in a restore");
+        foreach (var held in ListKeys(before).Where(key => key.Lease != 0))
+        {
+            var now = View.Find(held.Key);
+            Require((now?.Lease, now?.ModRevision) == (held.Lease, held.ModRevision), "lock lost", "in a restore");
+        }
+
+        foreach (var key in ListKeys(View).Where(key => key.Lease != 0 && !before.Leases.ContainsKey(key.Lease)))
+        {
+            var (deadline, saved) = (View.Leases[key.Lease].Deadline, backup.Leases[backup.Find(key.Key)!.Lease]);
+            var isNew = key.CreateRevision > before.Revision && key.Lease != saved.Id;
+            Require(isNew && deadline == saved.Deadline && deadline > View.LogTime, "lock revived", "by a restore");
+        }
+
+        static IEnumerable<KeyVersion> ListKeys(KvView view) => view.Reader.LiveUnder([(byte)KeySpace.User]);
     }
 
     /// <summary>Tries a write on a copy without quotas, whose recount tells whether a quota must refuse it.</summary>

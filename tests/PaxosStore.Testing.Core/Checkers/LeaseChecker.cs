@@ -4,7 +4,8 @@ namespace PaxosStore.Testing.Checkers;
 
 /// <summary>
 /// Checks lease expiry in the log. A lease must last at least its last acknowledged TTL, delete all its keys in one
-/// revision, and get no new keys afterwards. A restore keeps its keys. No lease may remain at the end of a run.
+/// revision, and get no new keys afterwards. A restore keeps its keys, and brings those of the backup back on new
+/// leases. No lease may remain at the end of a run.
 /// </summary>
 public sealed class LeaseChecker
 {
@@ -73,7 +74,7 @@ public sealed class LeaseChecker
     /// </summary>
     private void Restore(IReadOnlyList<Operation> operations, Restore restore, RevisionGap discarded)
     {
-        var kept = restore.Kept.ToDictionary(put => put.Key);
+        var kept = restore.Kept.Where(put => !restore.HasReturned(put)).ToDictionary(put => put.Key);
         var unseen = operations
             .Where(o => o.Mutates && o.Outcome != Outcome.Fail && o.Call <= restore.Return)
             .Where(o => o.Revision == 0 || discarded.Contains(o.Revision))
@@ -93,6 +94,13 @@ public sealed class LeaseChecker
         foreach (var put in restore.Kept)
         {
             var lease = _authors.GetValueOrDefault(put.Value!)?.Lease ?? 0;
+            if (lease != 0 && restore.HasReturned(put))
+            {
+                // No client knows the new lease, which takes the place of the former one.
+                Attach(new KeyChange(put.Revision, put.Key, put.Value), ~lease);
+                continue;
+            }
+
             if (lease == 0 || !(discarded.Contains(put.Revision) || before.GetValueOrDefault(put.Key) == lease))
             {
                 _violations.Add($"the restore kept {put}, which had no lease then");

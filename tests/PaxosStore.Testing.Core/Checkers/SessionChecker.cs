@@ -13,7 +13,7 @@ namespace PaxosStore.Testing.Checkers;
 /// <item><c>final</c>: a session that has ended is not renewed, and neither gets nor holds a lock;</item>
 /// <item><c>expires</c>: every session ends, even if its client abandons it.</item>
 /// </list>
-/// A restore excuses nothing.
+/// A restore excuses nothing. A key that it brings back has a new token, so the session in its value does not hold it.
 /// </summary>
 public static class SessionChecker
 {
@@ -59,7 +59,7 @@ public static class SessionChecker
     private static IEnumerable<string> CheckKept(Hold hold, SessionOperation[] inspections) =>
         inspections
             .Where(o => o.Lock == hold.Grant.Lock && o.Call > hold.Grant.Return && o.Return < hold.EarliestEnd)
-            .Where(o => o.Reply!.Holder != hold.Grant.Session)
+            .Where(o => !hold.IsFoundBy(o))
             .Take(1)
             .Select(o =>
                 $"early: the holder was {o.Reply!.Holder ?? "nobody"} {Format(hold.EarliestEnd - o.Return)} before "
@@ -75,7 +75,7 @@ public static class SessionChecker
 
         var signsOfLife = session
             .Operations.Where(o => o is { Step: SessionStep.Renew or SessionStep.Acquire, Reply.Succeeded: true })
-            .Concat(inspections.Where(o => o.Reply!.Holder == session.Id));
+            .Concat(inspections.Where(session.IsFoundBy));
         if (signsOfLife.FirstOrDefault(o => o.Call > session.KnownEnd) is { } late)
         {
             yield return $"final: {late.Step} found {session} {Format(late.Call - session.KnownEnd)} after its end";
@@ -87,6 +87,11 @@ public static class SessionChecker
     private sealed record Hold(SessionOperation Grant, long EarliestEnd)
     {
         public long Token => Grant.Reply!.Token;
+
+        public bool IsFoundBy(SessionOperation inspection) =>
+            inspection.Reply is { } reply
+            && reply.Holder == Grant.Session
+            && (reply.Token == 0 || reply.Token == Token);
 
         public override string ToString() => $"{Grant.Lock} of {Grant.Api} session {Grant.Session} (token {Token})";
     }
@@ -128,6 +133,10 @@ public static class SessionChecker
             Operations
                 .Where(o => o.IsGrant)
                 .Select(o => new Hold(o, Math.Min(EarliestEnd, FirstCall(SessionStep.Release))));
+
+        public bool IsFoundBy(SessionOperation inspection) =>
+            inspection.Reply!.Holder == Id
+            && (inspection.Reply.Token == 0 || Holds.Any(hold => hold.IsFoundBy(inspection)));
 
         public override string ToString() => $"{Operations[0].Api} session {Id}";
 

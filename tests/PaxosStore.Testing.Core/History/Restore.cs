@@ -6,6 +6,9 @@ namespace PaxosStore.Testing.History;
 /// <param name="Znodes">The data of each znode.</param>
 public sealed record Backup(long Revision, IReadOnlyList<SeenEvent> Keys, IReadOnlyDictionary<string, string> Znodes)
 {
+    /// <summary>Gets the last put of each key that had a lease. A restore may bring it back as a new write.</summary>
+    public IReadOnlyList<SeenEvent> Expiring { get; init; } = [];
+
     /// <summary>Returns the value of a key or znode, or null if the backup does not hold it.</summary>
     public string? ValueOf(string key) => Znodes.GetValueOrDefault(key) ?? Keys.FirstOrDefault(k => k.Key == key).Value;
 }
@@ -24,6 +27,11 @@ public sealed record Restore(long Call, long Return, long Revision, Backup Backu
     /// Gets the last put of each key that had a lease right after the restore. The checkers verify it.
     /// </summary>
     public IReadOnlyList<SeenEvent> Kept { get; init; } = [];
+
+    /// <summary>Returns whether one of <see cref="Kept"/> is a new write of a key that expires in the backup.</summary>
+    public bool HasReturned(SeenEvent put) =>
+        put.CreateRevision > Backup.Revision
+        && Backup.Expiring.Any(saved => saved.Key == put.Key && saved.Value == put.Value);
 
     /// <summary>Returns the last put of each key that existed right after the restore.</summary>
     public IEnumerable<SeenEvent> ListKeys() => Kept.UnionBy(Backup.Keys, put => put.Key);

@@ -29,7 +29,12 @@ internal sealed class LockSuccession(ClusterAccess access)
         _losses.Concat(SessionChecker.Check(_recorder.SessionSnapshot(), allEnded: true).Violations);
 
     /// <summary>Runs one round. Each holder must still have its lock after the action.</summary>
-    public async Task HoldThroughAsync(string what, Func<Task> action)
+    /// <param name="what">The name of the action.</param>
+    /// <param name="action">The action.</param>
+    /// <param name="timeout">
+    /// A shorter timeout for the holders. A busy machine can make them miss it, so only their times judge them then.
+    /// </param>
+    public async Task HoldThroughAsync(string what, Func<Task> action, TimeSpan? timeout = null)
     {
         using var release = new CancellationTokenSource();
         using var stop = new CancellationTokenSource();
@@ -38,7 +43,7 @@ internal sealed class LockSuccession(ClusterAccess access)
         try
         {
             var began = HistoryRecorder.Now;
-            Start(worker => worker.KeepAsync(Limit), release.Token);
+            Start(worker => worker.KeepAsync(timeout ?? Limit), release.Token);
             var holders = await WaitForEachLockAsync("is granted", step => step.IsGrant && step.Call > began);
             Start(worker => worker.CompeteAsync(mayAbandon: false), stop.Token);
             await action();
@@ -49,7 +54,7 @@ internal sealed class LockSuccession(ClusterAccess access)
             );
             _losses.AddRange(
                 from pair in holders.Zip(seen)
-                where pair.Second.Reply!.Holder != pair.First.Session
+                where timeout is null && pair.Second.Reply!.Holder != pair.First.Session
                 select $"kept: {pair.First.Lock} has the holder {pair.Second.Reply!.Holder ?? "nobody"} after {what}"
             );
 

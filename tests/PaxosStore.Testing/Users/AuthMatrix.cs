@@ -538,6 +538,7 @@ internal static class AuthMatrix
         );
         yield return Row("/paxosstorepb.Restore/Status", Everybody, (c, m) => c.Restore.StatusAsync(new(), m));
         yield return Row("/paxosstorepb.Restore/Summary", RootReads, (c, m) => c.Restore.SummaryAsync(new(), m));
+        yield return Row("/paxosstorepb.Restore/Held", RootReads, (c, m) => c.Restore.HeldAsync(new(), m));
         yield return Row("/paxosstorepb.Restore/RequestBackup", RootReads, (c, m) =>
             c.Restore.RequestBackupAsync(new(), m)
         );

@@ -11,7 +11,10 @@ public enum RestoreSource
     /// <summary>The data of a member that has outlived its cluster.</summary>
     Survivor,
 
-    /// <summary>A backup of the running cluster that restores it. That cluster knows all that happened since.</summary>
+    /// <summary>
+    /// A backup of the running cluster that restores it. That cluster knows all that happened since, and shares the
+    /// log's time with the backup, so the leases keep their deadlines.
+    /// </summary>
     OwnBackup,
 }
 
@@ -33,7 +36,7 @@ public sealed record RestoreOptions(long? RevisionBump = null, long? Slot = null
     /// <summary>Gets the members that the new cluster must fence.</summary>
     public ImmutableArray<FormerMember> FormerMembers { get; init; } = [];
 
-    /// <summary>Gets the kind of the snapshot. It has no effect with a bump of 0.</summary>
+    /// <summary>Gets the kind of the snapshot.</summary>
     public RestoreSource Source { get; init; }
 
     /// <summary>Returns the amount that a state at this revision gets at once.</summary>

@@ -27,6 +27,7 @@ public sealed class AuthMatrixTests
         "/paxosstorepb.Restore/Status",
         "/paxosstorepb.Restore/RequestBackup",
         "/paxosstorepb.Restore/Summary",
+        "/paxosstorepb.Restore/Held",
         "/paxosstorepb.Restore/Step",
         "/paxosstorepb.History/Changes",
         "/paxosstorepb.History/Versions",

@@ -108,7 +108,7 @@ public sealed class MigrationTests
 
         var image = new RestoreImage(backup.Complete(RestoreOptions.ForRunningCluster).View, id: 1, isMigration: false);
         await RunAsync(store, [new RestoreBeginCommand(image.Offer), .. image.Pieces()]);
-        await RunAsync(store, new RestoreMergeCommand(image.Offer.Id, TakesUsers: true));
+        await RunAsync(store, new RestoreCommitCommand(image.Offer.Id, TakesUsers: true));
         _served =
         [
             [ClientApi.Consul],

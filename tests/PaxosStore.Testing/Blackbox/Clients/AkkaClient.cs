@@ -71,7 +71,11 @@ internal sealed class AkkaClient(AkkaNodes nodes, FaultCounts counts, Random ran
         return new SessionReply();
     }
 
-    public async Task<SessionReply> InspectAsync(string name) => new(Holder: (await GetAsync(name)).Value);
+    public async Task<SessionReply> InspectAsync(string name)
+    {
+        var reading = await GetAsync(name);
+        return new SessionReply(Token: reading.Version, Holder: reading.Value);
+    }
 
     public void Abandon()
     {

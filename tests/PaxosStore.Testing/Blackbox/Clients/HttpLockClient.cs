@@ -9,7 +9,8 @@ namespace PaxosStore.Testing.Blackbox.Clients;
 /// </summary>
 /// <remarks>
 /// The facade has no sessions, so a second expiring key stands for one until the lock is granted. A request for the
-/// lock depends on that key, and so one with an unknown outcome can't take effect after the session was closed.
+/// lock depends on that key, and so one with an unknown outcome can't take effect after the session was closed. All
+/// guards name an ETag, because a restore can bring a deleted key back with its value.
 /// </remarks>
 internal sealed class HttpLockClient(ClusterAccess access, FaultCounts counts, Random random) : ISessionClient
 {
@@ -20,6 +21,7 @@ internal sealed class HttpLockClient(ClusterAccess access, FaultCounts counts, R
 
     private readonly HttpFacadeClient _facade = new(access, random);
     private TimeSpan _ttl;
+    private long _opened;
     private long? _token;
 
     public ClientKind Kind => ClientKind.Http;
@@ -35,12 +37,13 @@ internal sealed class HttpLockClient(ClusterAccess access, FaultCounts counts, R
         _token = null;
         var path = $"kv/{SessionKey}?ttl={timeout.TotalSeconds}";
         using var reply = await _facade.SendAsync("PUT", path, "open", negative: null, ("If-None-Match", "*"));
+        _opened = reply.Revision;
         return new SessionReply(Timeout: _ttl);
     }
 
     public async Task<SessionReply> RenewAsync()
     {
-        var (key, tag) = _token is null ? (SessionKey, "*") : (Lock, $"\"{_token}\"");
+        var (key, tag) = (_token is null ? SessionKey : Lock, $"\"{_token ?? _opened}\"");
         using var reply = await _facade.SendAsync("POST", $"renew/{key}", text: null, negative: 412, ("If-Match", tag));
         return new SessionReply(reply.Status != 412, _ttl);
     }
@@ -55,7 +58,7 @@ internal sealed class HttpLockClient(ClusterAccess access, FaultCounts counts, R
     public async Task<SessionReply> AcquireAsync(string name)
     {
         _token = await _facade.TransactAsync(
-            [new { key = SessionKey, exists = true }, new { key = Lock, exists = false }],
+            [new { key = SessionKey, etag = _opened }, new { key = Lock, exists = false }],
             new
             {
                 type = "put",
@@ -95,7 +98,8 @@ internal sealed class HttpLockClient(ClusterAccess access, FaultCounts counts, R
             counts.Add(revision is null ? RefusedWrites : AcceptedWrites, 1);
         }
 
-        return new SessionReply(Holder: (await _facade.GetAsync(Lock)).Value);
+        var reading = await _facade.GetAsync(Lock);
+        return new SessionReply(Token: reading.Version, Holder: reading.Value);
     }
 
     public void Abandon()

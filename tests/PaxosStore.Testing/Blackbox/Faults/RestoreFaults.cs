@@ -115,19 +115,15 @@ internal static class RestoreFaults
         );
         var view = reader.CreateImage(RestoreOptions.ForRunningCluster).View;
         var keys = view.Range(new RangeOp(KeyRange.Prefix(default)))
-            .Kvs.Select(kv => new SeenEvent(
-                kv.ModRevision,
-                Text(kv.Key),
-                Text(kv.Value),
-                Previous: null,
-                kv.CreateRevision,
-                kv.Version
-            ));
+            .Kvs.ToLookup(
+                kv => kv.Lease != 0,
+                kv => new SeenEvent(kv.ModRevision, Text(kv.Key), Text(kv.Value), null, kv.CreateRevision, kv.Version)
+            );
         var tree = new ZnodeTree(view);
         var znodes = tree.Children("/")
             .Select(name => $"/{Text(name)}")
             .ToDictionary(path => path, path => Text(tree.Find(path)!.Data.GetValueOrDefault()));
-        return new Backup(reader.FindRevision(), [.. keys], znodes);
+        return new Backup(reader.FindRevision(), [.. keys[false]], znodes) { Expiring = [.. keys[true]] };
     }
 
     private static string Text(ReadOnlyMemory<byte> bytes) => Encoding.UTF8.GetString(bytes.Span);
