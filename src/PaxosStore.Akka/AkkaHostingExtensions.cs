@@ -133,7 +133,7 @@ public static class AkkaHostingExtensions
     /// <summary>Resolves the cluster's crashes and partitions by recording the survivors in the store.</summary>
     /// <param name="builder">The builder.</param>
     /// <param name="stableAfter">
-    /// How long a node may be unreachable before it is downed. The default is 23 seconds, the minimum 3.
+    /// How long a node may be unreachable before it is downed. The default is 22 seconds, the minimum 3.
     /// </param>
     /// <remarks>
     /// Also turns <c>akka.remote.use-passive-connections</c> off, unless the application sets it. With passive

@@ -43,8 +43,8 @@ internal sealed record DowningSettings
     /// <summary>The margin of Akka's own resolver.</summary>
     public static readonly TimeSpan AkkaMargin = TimeSpan.FromSeconds(20);
 
-    /// <summary>The 20 s of Akka's resolver, and a second each for its reaper, its gossip and its own tick.</summary>
-    public static readonly TimeSpan DefaultStableAfter = TimeSpan.FromSeconds(23);
+    /// <summary>The 20 s of Akka's resolver, and a second each for its reaper and its own tick.</summary>
+    public static readonly TimeSpan DefaultStableAfter = TimeSpan.FromSeconds(22);
 
     /// <summary>With less, one node could decide before another has noticed the partition.</summary>
     public static readonly TimeSpan MinStableAfter = Notice;

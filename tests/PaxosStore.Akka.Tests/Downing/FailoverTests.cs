@@ -119,7 +119,7 @@ public sealed class FailoverTests() : Stories(Timing.Failover())
         {
             var minority = world.Random.Next(1, (nodes.Length + 1) / 2);
             world.Partition(nodes[..minority], nodes[minority..]);
-            world.Run(26);
+            world.Run(25.5);
             Assert.All(nodes, node => Assert.True(node.IsAlive));
 
             // One write in 200 takes up to three seconds.
