@@ -36,6 +36,25 @@ internal static class Probes
     internal static Task HandleReadyzAsync(HttpContext http, IKvStore store, EtcdApiOptions options) =>
         RunChecksAsync(http, Ready, store, options);
 
+    /// <summary>Runs the checks of <c>/readyz</c>. Returns the name and the reason of each that fails.</summary>
+    internal static async Task<IReadOnlyList<string>> FindUnreadyAsync(
+        IKvStore store,
+        EtcdApiOptions options,
+        CancellationToken cancellation
+    )
+    {
+        var failures = new List<string>();
+        foreach (var check in Ready)
+        {
+            if (await check.RunAsync(store, options, cancellation) is { } reason)
+            {
+                failures.Add($"{check.Name} failed: {reason}");
+            }
+        }
+
+        return failures;
+    }
+
     /// <summary>Performs a read with the probe timeout.</summary>
     /// <returns>The etcd error message, or null if the read succeeded.</returns>
     internal static async Task<string?> ReadAsync(

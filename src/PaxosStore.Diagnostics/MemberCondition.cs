@@ -54,7 +54,7 @@ public sealed record MemberCondition(MemberInfo Info, AgedStatus? Last)
     public long? Lag { get; init; }
 
     /// <summary>Gets whether nothing is known that keeps it from voting.</summary>
-    internal bool MayVote =>
+    public bool MayVote =>
         !IsUnreachable
         && Status is null or { LacksVote: false, Storage: { Level: not DiskLevel.Full, IsDatabaseDown: false } };
 }

@@ -14,7 +14,7 @@ namespace PaxosStore.Embedded;
 /// another after the member has closed it.
 /// </summary>
 /// <param name="getMember">Returns the member, which a restart may have replaced.</param>
-internal sealed class DirectChannel(Func<EmbeddedMember> getMember) : CallInvoker, IMemberChannel
+internal sealed class DirectChannel(Func<LocalMember> getMember) : CallInvoker, IMemberChannel
 {
     private const string RangeMethod = "/etcdserverpb.KV/Range";
 

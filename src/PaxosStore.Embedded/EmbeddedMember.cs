@@ -1,14 +1,12 @@
-using System.Diagnostics.Metrics;
-using Microsoft.Extensions.Logging;
-using PaxosStore.Backups;
-using PaxosStore.Client;
-using PaxosStore.Diagnostics;
-using PaxosStore.Formats.S3;
+using System.Diagnostics.CodeAnalysis;
 using PaxosStore.Node;
 
 namespace PaxosStore.Embedded;
 
-/// <summary>The member that runs in this process, in an ActorSystem of its own.</summary>
+/// <summary>
+/// The member that runs in this process, in an ActorSystem of its own. An instance that
+/// <see cref="EmbeddedOptions.Members"/> does not name has this object too; see <see cref="IsClient"/>.
+/// </summary>
 /// <remarks>
 /// <para>
 /// The member starts before the other hosted services, and stops after them. The host's configuration of Akka does not
@@ -25,116 +23,48 @@ namespace PaxosStore.Embedded;
 /// </remarks>
 public sealed class EmbeddedMember : IAsyncDisposable, IDisposable
 {
-    private readonly PaxosMember _member;
-    private readonly ScheduledBackups? _backups;
-    private readonly ApiApplication _api;
-    private readonly Lazy<Task> _stop;
+    [SuppressMessage("Usage", "CA2213", Justification = "The host disposes this object twice, and no timer runs.")]
+    private readonly CancellationTokenSource _disposed = new();
 
-    internal EmbeddedMember(
-        EmbeddedOptions options,
-        ILoggerFactory loggers,
-        IMeterFactory? meters,
-        JournalDatabaseFactory? databases,
-        BackupBucketFactory? buckets,
-        CancellationToken stopping = default
-    )
+    /// <param name="role">The member, which this object then owns, or the client.</param>
+    /// <param name="stopping">Cancelled when the host begins to stop.</param>
+    internal EmbeddedMember(IInstanceRole role, CancellationToken stopping)
     {
-        var settings = Reworded(() => EmbeddedSettings.From(options, databases, buckets));
-        var log = new RewordingLogger(loggers.CreateLogger("PaxosStore.Node"));
-        _backups = settings.Backups is { } schedule ? new ScheduledBackups(schedule, log) : null;
-        var trace = loggers.CreateLogger(PaxosMember.TraceCategory);
-        _member = Reworded(() => PaxosMember.Start(settings.Member, log, meters, _backups, trace, stopping));
-        Failed = RewordAsync(_member.Failed);
-        _backups?.Start(_member);
-        _api = new ApiApplication(_member, settings, loggers);
-        User = options.User;
-        _stop = new Lazy<Task>(() => Task.Run(StopCoreAsync));
+        Role = role;
+        Ready = role.Ready.WaitAsync(stopping).WaitAsync(_disposed.Token);
     }
 
     /// <summary>
-    /// Completes when the member first connects to a majority of the cluster. Host startup does not wait for this task.
+    /// Completes when this instance first reaches a majority of the cluster, and is cancelled if the host stops before
+    /// that. Host startup does not wait for this task.
     /// </summary>
-    public Task Ready => _member.Ready;
+    public Task Ready { get; }
 
-    /// <summary>Completes, with the reason, when the member has failed, for example on a disk error.</summary>
-    public Task<string> Failed { get; }
+    /// <summary>
+    /// Completes, with the reason, when the member has failed, for example on a disk error. A client never fails.
+    /// </summary>
+    public Task<string> Failed => Role.Failed;
 
-    /// <summary>Completes when the member accepts connections. Fails if its client port is taken.</summary>
-    internal Task Listening => _api.Started;
+    /// <summary>
+    /// Whether this instance runs no member, and calls those of <see cref="EmbeddedOptions.Members"/> over the network.
+    /// </summary>
+    public bool IsClient => Local is null;
 
-    /// <summary>Completes when a stopped member has released its directory and its ports.</summary>
-    internal Task Released => _member.Released;
+    internal IInstanceRole Role { get; }
 
-    /// <inheritdoc cref="EmbeddedOptions.User"/>
-    internal string? User { get; }
+    /// <summary>The member, or null on a client.</summary>
+    internal LocalMember? Local => Role as LocalMember;
 
     /// <summary>The member behind the API.</summary>
-    internal PaxosMember Engine => _member;
+    internal PaxosMember Engine => Local?.Engine ?? throw new InvalidOperationException("This instance is a client.");
 
     /// <summary>Hands over leadership, stops the member and releases its directory. The host calls this.</summary>
-    public ValueTask DisposeAsync() => new(_stop.Value);
+    public async ValueTask DisposeAsync()
+    {
+        var stopped = Local?.DisposeAsync().AsTask() ?? Task.CompletedTask;
+        await Task.WhenAll(stopped, _disposed.CancelAsync()).ConfigureAwait(false);
+    }
 
     /// <inheritdoc cref="DisposeAsync"/>
-    public void Dispose() => _stop.Value.GetAwaiter().GetResult();
-
-    /// <summary>Creates a client that calls members of this process directly.</summary>
-    /// <param name="members">The members. The list may replace one that was restarted.</param>
-    /// <param name="loggers">Receives the client's log.</param>
-    internal static PaxosStoreClient CreateClient(IReadOnlyList<EmbeddedMember> members, ILoggerFactory loggers) =>
-        new(
-            new PaxosStoreClientOptions
-            {
-                // These URLs only name the members in errors, logs and telemetry.
-                Endpoints = [.. Enumerable.Range(1, members.Count).Select(number => $"http://embedded:{number}")],
-                LocalMembers = [.. members.Select((_, index) => new DirectChannel(() => members[index]))],
-                LoggerFactory = loggers,
-            }
-        );
-
-    /// <summary>Makes the disposal resemble a crash: the member goes silent at once, and hands nothing over.</summary>
-    internal void Abort()
-    {
-        _member.Abort();
-        _api.Abort();
-    }
-
-    /// <summary>Waits until the member's API has started. It continues on the thread pool.</summary>
-    /// <exception cref="IOException">The member has failed or stopped.</exception>
-    internal async Task<ApiApplication> GetApiAsync(CancellationToken cancellationToken)
-    {
-        await _api
-            .Started.WaitAsync(cancellationToken)
-            .ConfigureAwait(ConfigureAwaitOptions.ForceYielding | ConfigureAwaitOptions.SuppressThrowing);
-        cancellationToken.ThrowIfCancellationRequested();
-        var reason =
-            _member.Failed.IsCompleted ? $"the member has failed: {await Failed}"
-            : _api.Started.Exception is { } error ? $"the member has failed: {error.GetBaseException().Message}"
-            : _stop.IsValueCreated ? "the member stopped"
-            : null;
-        return reason is null ? _api : throw new IOException(reason);
-    }
-
-    private static T Reworded<T>(Func<T> start)
-    {
-        try
-        {
-            return start();
-        }
-        catch (MemberStartupException e)
-        {
-            throw new MemberStartupException(EmbeddedWording.Apply(e.Message));
-        }
-    }
-
-    private static async Task<string> RewordAsync(Task<string> reason) =>
-        EmbeddedWording.Apply(await reason.ConfigureAwait(false));
-
-    private async Task StopCoreAsync()
-    {
-        await using (_member)
-        await using (_backups)
-        {
-            await _api.DisposeAsync();
-        }
-    }
+    public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
 }

@@ -1,10 +1,12 @@
 using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using PaxosStore.Client;
+using PaxosStore.Extensions;
 using PaxosStore.Formats.S3;
 using PaxosStore.Node;
 
@@ -13,9 +15,14 @@ namespace PaxosStore.Embedded;
 /// <summary>Registers an embedded member.</summary>
 public static class EmbeddedServiceCollectionExtensions
 {
+    // Akka.NET's template selects the first, and ASP.NET Core's documentation the second. Aspire's runs every check for
+    // readiness. Their tags for liveness must stay out: restarts would only delay the return of a lost majority.
+    private static readonly string[] ReadinessTags = ["readiness", "ready"];
+
     /// <summary>
-    /// Runs a member inside the host. Registers <see cref="EmbeddedMember"/>, and a <see cref="PaxosStoreClient"/>
-    /// that calls the member directly, also as <see cref="IPaxosStoreClient"/>.
+    /// Runs a member inside the host, or a client of <see cref="EmbeddedOptions.Members"/> if this instance is none of
+    /// them. Registers <see cref="EmbeddedMember"/>, a <see cref="PaxosStoreClient"/>, also as
+    /// <see cref="IPaxosStoreClient"/>, and the health check <c>paxosstore.ready</c>.
     /// </summary>
     /// <param name="services">The host's services.</param>
     /// <param name="configure">Overrides the options from the configuration section <c>PaxosStore</c>.</param>
@@ -36,24 +43,46 @@ public static class EmbeddedServiceCollectionExtensions
                         !int.TryParse(configuration["PaxosStore:CompactionRetention"], out var days) || days == 0,
                     "CompactionRetention is a number without a unit. Set it to a duration such as 08:00:00."
                 );
-            services.AddSingleton(provider => new EmbeddedMember(
-                provider.GetRequiredService<IOptions<EmbeddedOptions>>().Value,
+            services.AddOptions<PaxosStoreClientOptions>().Configure<IServiceProvider>(ClientFactory.ReadConfiguration);
+            services.AddSingleton<ClientFactory>();
+            services.AddSingleton<RemoteMembers>();
+            services.AddSingleton(CreateInstance);
+            services.AddSingleton(provider =>
+                provider.GetRequiredService<EmbeddedMember>().Local is { } member
+                    ? LocalMember.CreateClient([member], provider.GetRequiredService<ILoggerFactory>())
+                    : provider.GetRequiredService<RemoteMembers>().Client
+            );
+            services.AddSingleton<IPaxosStoreClient>(provider => provider.GetRequiredService<PaxosStoreClient>());
+            services.AddHostedService<MemberService>();
+            services
+                .AddHealthChecks()
+                .Add(
+                    new HealthCheckRegistration(
+                        "paxosstore.ready",
+                        provider => provider.GetRequiredService<EmbeddedMember>().Role,
+                        failureStatus: null,
+                        ReadinessTags
+                    )
+                );
+        }
+
+        return configure is null ? services : services.Configure(configure);
+    }
+
+    private static EmbeddedMember CreateInstance(IServiceProvider provider)
+    {
+        var options = provider.GetRequiredService<IOptions<EmbeddedOptions>>().Value;
+        var stopping = provider.GetService<IHostApplicationLifetime>()?.ApplicationStopping ?? default;
+        IInstanceRole role = LocalMember.Reworded(() => new InstancePlan(options)).IsClient
+            ? provider.GetRequiredService<RemoteMembers>()
+            : new LocalMember(
+                options,
                 provider.GetRequiredService<ILoggerFactory>(),
                 provider.GetService<IMeterFactory>(),
                 provider.GetService<JournalDatabaseFactory>(),
                 provider.GetService<BackupBucketFactory>(),
-                provider.GetService<IHostApplicationLifetime>()?.ApplicationStopping ?? default
-            ));
-            services.AddSingleton(provider =>
-                EmbeddedMember.CreateClient(
-                    [provider.GetRequiredService<EmbeddedMember>()],
-                    provider.GetRequiredService<ILoggerFactory>()
-                )
+                stopping
             );
-            services.AddSingleton<IPaxosStoreClient>(provider => provider.GetRequiredService<PaxosStoreClient>());
-            services.AddHostedService<MemberService>();
-        }
-
-        return configure is null ? services : services.Configure(configure);
+        return new EmbeddedMember(role, stopping);
     }
 }

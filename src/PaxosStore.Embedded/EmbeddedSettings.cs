@@ -8,9 +8,10 @@ using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Embedded;
 
-/// <summary><see cref="EmbeddedOptions"/> after the server's own parsers have read and checked them.</summary>
+/// <summary>A member's <see cref="EmbeddedOptions"/> after the server's own parsers have checked them.</summary>
 internal sealed record EmbeddedSettings(
     MemberSettings Member,
+    ClientTlsOptions ClientTls,
     BackupSettings? Backups,
     EtcdApiOptions Etcd,
     CommonOptions Common
@@ -23,54 +24,22 @@ internal sealed record EmbeddedSettings(
         BackupBucketFactory? buckets = null
     )
     {
-        var values = Read(options);
-        return new EmbeddedSettings(
-            options.Adjust(ReadMemberSettings(values, options, databases)),
-            BackupSettings.Read(values, buckets),
-            new EtcdApiOptions(values),
-            new CommonOptions(values)
-        );
-    }
-
-    private static OptionValues Read(EmbeddedOptions options)
-    {
         if (options.CompactionRetention < TimeSpan.Zero)
         {
             throw new MemberStartupException("CompactionRetention is negative. Set it to a duration such as 01:00:00.");
         }
 
-        var values = new OptionValues();
-        Read(OptionKeys.Name.Name, options.Name, nameof(options.Name));
-        Read(OptionKeys.DataDir.Name, options.DataDirectory, nameof(options.DataDirectory));
-        Read(OptionKeys.ListenClientUrls.Name, options.ListenClientUrl, nameof(options.ListenClientUrl));
-
-        var peerUrl = options.ListenPeerUrl;
-        if (options.Members.Count > 0 && !options.Members.TryGetValue(options.Name, out peerUrl))
-        {
-            throw new MemberStartupException(
-                $"Members has no entry for '{options.Name}'. Add one, or set Name to one of the members."
-            );
-        }
-
-        var members = string.Join(',', options.Members.Select(member => $"{member.Key}={member.Value}"));
-        Read(OptionKeys.InitialCluster.Name, members, nameof(options.Members));
-        Read(OptionKeys.ListenPeerUrls.Name, options.ListenPeerUrl ?? peerUrl, nameof(options.ListenPeerUrl));
-        Read(OptionKeys.AdvertisePeerUrls.Name, peerUrl, nameof(options.Members));
-        Read(OptionKeys.Join.Name, options.Join, nameof(options.Join));
-        foreach (var (name, text) in options.Settings)
-        {
-            Read(FindOption(name), text, $"Settings:{name}");
-        }
-
-        return values;
-
-        void Read(string option, string? text, string source)
-        {
-            if (!string.IsNullOrEmpty(text))
-            {
-                values.Read(OptionFile.Reference[option], text, source);
-            }
-        }
+        var values = new InstancePlan(options).Values;
+        var member = ReadMemberSettings(values, options, databases);
+        var tls = ClientTlsOptions.Read(values);
+        CheckTls(tls.Settings, member.ListenClientUrls);
+        return new EmbeddedSettings(
+            options.Adjust(member with { PeerTls = tls.Restrict(member.PeerTls) }),
+            tls,
+            BackupSettings.Read(values, buckets),
+            new EtcdApiOptions(values),
+            new CommonOptions(values)
+        );
     }
 
     private static MemberSettings ReadMemberSettings(
@@ -90,13 +59,6 @@ internal sealed record EmbeddedSettings(
                 || values.Has(OptionKeys.ListenPeerUrls)
                 || values.Has(OptionKeys.AdvertisePeerUrls),
         };
-        if (settings.ListenClientUrls.Any(MemberSettings.IsTls))
-        {
-            throw new MemberStartupException(
-                "ListenClientUrl does not support TLS. Use http:// on a loopback address, or run the server."
-            );
-        }
-
         return values.Has(OptionKeys.ListenClientUrls)
             ? settings
             : settings with
@@ -106,21 +68,21 @@ internal sealed record EmbeddedSettings(
             };
     }
 
-    private static string FindOption(string name)
+    private static void CheckTls(TlsSettings tls, IReadOnlyList<Uri> listenUrls)
     {
-        if (name.Split('.', ':', '_')[0].Equals("akka", StringComparison.OrdinalIgnoreCase))
+        if (listenUrls.FirstOrDefault(MemberSettings.IsTls) is { } secure)
+        {
+            tls.Check(secure);
+        }
+        else if (
+            listenUrls.Count > 0
+            && tls is not { HasFiles: false, Auto: false, IsMutual: false, CrlFile: "", AllowedHosts: [] }
+        )
         {
             throw new MemberStartupException(
-                $"Settings:{name} can't work: the member has an ActorSystem and a transport of its own, which take no "
-                    + "settings of Akka. Set its address with Members or ListenPeerUrl, and its TLS with "
-                    + "Settings:peer-cert-file."
+                "ListenClientUrl is not https, so it would admit every caller, unencrypted, in spite of the settings "
+                    + "for client certificates. Use https://, or remove those settings."
             );
         }
-
-        // Accept underscores, because the names of environment variables can't contain dashes.
-        var flag = name.Replace('_', '-');
-        var known = OptionFile.Reference.Values.Where(option => !option.IsServerOnly).Select(option => option.Name);
-        return known.FirstOrDefault(option => option.Equals(flag, StringComparison.OrdinalIgnoreCase))
-            ?? throw new MemberStartupException($"Settings:{name} is unknown. Use one of: {string.Join(", ", known)}.");
     }
 }

@@ -1,8 +1,10 @@
 using System.Diagnostics.CodeAnalysis;
 using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using PaxosStore.Api.Etcd.Http;
 using PaxosStore.Api.Etcd.Http.Mapping;
 
 namespace PaxosStore.Embedded;
@@ -14,7 +16,8 @@ public static class FacadeEndpointExtensions
     /// <remarks>
     /// To admit the application's own callers, name a <paramref name="keyPrefix"/> or a <paramref name="user"/>, and
     /// add <c>RequireAuthorization</c> or <c>AllowAnonymous</c>. A fallback policy does not count. Otherwise each
-    /// caller must sign in as a user of the store, with its own <c>Authorization</c> header.
+    /// caller must sign in as a user of the store, with its own <c>Authorization</c> header. On an instance that
+    /// <see cref="EmbeddedMember.IsClient">is a client</see>, the routes answer 503.
     /// </remarks>
     /// <param name="endpoints">The application, or one of its groups.</param>
     /// <param name="path">The path in front of these routes, such as <c>/store</c>.</param>
@@ -45,19 +48,28 @@ public static class FacadeEndpointExtensions
         }
 
         var services = endpoints.ServiceProvider;
-        var member = services.GetService<EmbeddedMember>()
+        var instance = services.GetService<EmbeddedMember>()
             ?? throw new InvalidOperationException(
                 "MapPaxosStore serves an embedded member, but the host has none. Call services.AddPaxosStore()."
             );
+        var member = instance.Local;
         var mapping = new FacadeMapping(path, user, keyPrefix, readOnly)
         {
-            ApplicationUser = string.IsNullOrEmpty(member.User) ? null : member.User,
+            ApplicationUser = string.IsNullOrEmpty(member?.User) ? null : member.User,
         };
-        var facade = new MappedFacade(
-            mapping,
-            async cancellation => (await member.GetApiAsync(cancellation)).Facade,
-            services.GetRequiredService<IHostApplicationLifetime>()
+        return new MappedFacade(mapping, GetPortAsync, services.GetRequiredService<IHostApplicationLifetime>()).Map(
+            endpoints
         );
-        return facade.Map(endpoints);
+
+        // Only a member can confine a request to the mapping's keys and user. If a client passed the request on, the
+        // caller would get all the rights of the application.
+        async Task<FacadePort> GetPortAsync(CancellationToken cancellation) =>
+            member is null
+                ? throw new HttpProblem(
+                    StatusCodes.Status503ServiceUnavailable,
+                    $"This instance is a client, so it can't serve MapPaxosStore(\"{path}\"). Send these requests to "
+                        + "the instances that Members names."
+                )
+                : (await member.GetApiAsync(cancellation)).Facade;
     }
 }

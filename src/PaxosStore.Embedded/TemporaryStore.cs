@@ -7,7 +7,7 @@ namespace PaxosStore.Embedded;
 public sealed class TemporaryStore : IAsyncDisposable
 {
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("paxosstore-");
-    private readonly List<EmbeddedMember> _members = [];
+    private readonly List<LocalMember> _members = [];
     private readonly ReservedPorts _ports = new();
     private EmbeddedOptions[] _options = [];
     private PaxosStoreClient? _client;
@@ -79,7 +79,7 @@ public sealed class TemporaryStore : IAsyncDisposable
         }
     }
 
-    private static EmbeddedMember StartMember(EmbeddedOptions options) =>
+    private static LocalMember StartMember(EmbeddedOptions options) =>
         new(options, NullLoggerFactory.Instance, meters: null, databases: null, buckets: null);
 
     private EmbeddedOptions[] CreateOptions(int count)
@@ -115,7 +115,7 @@ public sealed class TemporaryStore : IAsyncDisposable
             _members.Add(StartMember(options));
         }
 
-        _client = EmbeddedMember.CreateClient(_members, NullLoggerFactory.Instance);
+        _client = LocalMember.CreateClient(_members, NullLoggerFactory.Instance);
         await Task.WhenAll(_members.Select(member => member.Listening)).WaitAsync(cancellationToken);
         var failed = Task.WhenAny(_members.Select(member => member.Failed)).Unwrap();
         await Task.WhenAny(Task.WhenAll(_members.Select(member => member.Ready)), failed).WaitAsync(cancellationToken);

@@ -8,6 +8,7 @@ using PaxosStore.Client;
 namespace PaxosStore.Extensions;
 
 /// <summary>Creates a host's client from its configuration, without reflection.</summary>
+/// <remarks><c>PaxosStore.Embedded</c> compiles this file too, for the instances that run no member.</remarks>
 internal sealed class ClientFactory(IOptionsFactory<PaxosStoreClientOptions> factory, ILoggerFactory? loggers = null)
 {
     internal static void ReadConfiguration(PaxosStoreClientOptions options, IServiceProvider services)
@@ -33,9 +34,11 @@ internal sealed class ClientFactory(IOptionsFactory<PaxosStoreClientOptions> fac
         }
     }
 
-    internal PaxosStoreClient Create()
+    /// <param name="complete">Adds defaults for what the configuration leaves open.</param>
+    internal PaxosStoreClient Create(Action<PaxosStoreClientOptions>? complete = null)
     {
         var options = factory.Create(Options.DefaultName);
+        complete?.Invoke(options);
         options.LoggerFactory ??= loggers;
         if (!string.IsNullOrEmpty(options.Password))
         {

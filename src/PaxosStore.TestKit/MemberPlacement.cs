@@ -23,15 +23,13 @@ internal sealed class MemberPlacement(Network network, ScenarioStore store)
     /// <summary>Changes the options after the application has set them.</summary>
     public void Place(EmbeddedOptions options, NodeHost host)
     {
-        if (store.InitialMembers.Count == 0)
-        {
-            throw new InvalidOperationException(
-                "This node embeds a member, but no initial participant does, so the scenario uses a temporary store. "
-                    + "Add a role that calls AddPaxosStore to InitialParticipants."
-            );
-        }
-
         var directory = Path.Combine(host.Node.Directory, "member");
+        options.DataDirectory = directory;
+        options.HostName = host.Node.Role.Name;
+        options.OwnsProcess = false;
+
+        // A node that Members does not name is a client. The configured endpoints may be those of production.
+        options.CreateClient = loggers => store.CreateClient(host, loggers);
         var settings = options.Settings;
         if (FindSetting(settings, "backup-dir") is { } backups)
         {
@@ -80,6 +78,14 @@ internal sealed class MemberPlacement(Network network, ScenarioStore store)
 
     private MemberSettings Place(MemberSettings member, NodeHost host)
     {
+        if (store.InitialMembers.Count == 0)
+        {
+            throw new InvalidOperationException(
+                "This node embeds a member, but no initial participant does, so the scenario uses a temporary store. "
+                    + "Add a role that calls AddPaxosStore to InitialParticipants."
+            );
+        }
+
         var node = host.Node;
         if (member is { AdvertisePeerUrlIsDefault: true, JoinUrls: [] })
         {

@@ -30,7 +30,7 @@ internal sealed class NodeHost
     private readonly CancellationTokenSource _killed = new();
     private readonly Lock _gate = new();
     private volatile IHost? _host;
-    private volatile EmbeddedMember? _member;
+    private volatile LocalMember? _member;
     private volatile PaxosStoreClient? _client;
     private volatile ActorSystem? _system;
     private volatile Task? _end;
@@ -83,8 +83,8 @@ internal sealed class NodeHost
         builder.Logging.AddProvider(Node.Log);
         var services = builder.Services;
         services.AddSingleton<IHostLifetime, NoSignals>();
-        EmbedsMember = services.Any(service => service.ServiceType == typeof(EmbeddedMember));
-        if (EmbedsMember)
+        var mayEmbed = services.Any(service => service.ServiceType == typeof(EmbeddedMember));
+        if (mayEmbed)
         {
             services.PostConfigure<EmbeddedOptions>(options => placement.Place(options, this));
         }
@@ -95,12 +95,14 @@ internal sealed class NodeHost
         }
 
         _host = builder.Build();
+        EmbedsMember =
+            mayEmbed && !new InstancePlan(Services.GetRequiredService<IOptions<EmbeddedOptions>>().Value).IsClient;
     }
 
     /// <summary>Starts the member, if there is one, and the ActorSystem. It blocks while Akka starts.</summary>
     public void Create(RelayOpener openRelay)
     {
-        _member = Services.GetService<EmbeddedMember>();
+        _member = Services.GetService<EmbeddedMember>()?.Local;
         _client = Services.GetRequiredService<PaxosStoreClient>();
         var akka = Services.GetService<AkkaConfigurationBuilder>()
             ?? throw new InvalidOperationException("Configure added no ActorSystem. Call builder.Services.AddAkka.");

@@ -40,7 +40,6 @@ public sealed class EmbeddedTests : IDisposable
         using var c = await StartAsync("c", all[..3]);
         await Task.WhenAll(Member(a).Ready, Member(b).Ready, Member(c).Ready).WaitAsync(Limit);
         await Store(c).PutAsync("k", "v");
-        using var stranger = await StartAsync("e", [.. all[..2], $"Members:e={FreeUrl()}"]);
 
         await ChangeAsync(() => Store(a).Members.AddReplicaAsync(peers["d"]));
         using var d = await StartAsync("d", $"ListenPeerUrl={peers["d"]}", $"Join={peers["a"]}");
@@ -54,15 +53,20 @@ public sealed class EmbeddedTests : IDisposable
         await Member(replacement).Ready.WaitAsync(Limit);
         Assert.Equal("v", await Store(replacement).GetStringAsync("k"));
 
+        Environment.ExitCode = 0;
         await RemoveAsync("d");
         await CanceledAsync(d.Services.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping);
         var reason = await Member(d).Failed;
+        Assert.Equal(1, Environment.ExitCode);
         Assert.Matches("was removed.*with Join and the peer URL", reason);
         Assert.Contains(_log.Lines(), line => line.Contains(reason, Ordinal));
         Assert.DoesNotContain(_log.Lines(), line => line.Contains(nameof(ObjectDisposedException), Ordinal));
 
         // Nobody has added this member, so it needs advice.
+        using var stranger = await StartAsync("e", [.. all[..2], $"Members:e={FreeUrl()}"]);
         Assert.Matches("add it first.*Members.AddAsync", await Member(stranger).Failed.WaitAsync(Limit));
+        await Assert.ThrowsAsync<TaskCanceledException>(() => Member(stranger).Ready.WaitAsync(Limit));
+        Environment.ExitCode = 0;
 
         async Task RemoveAsync(string name)
         {
@@ -263,7 +267,7 @@ public sealed class EmbeddedTests : IDisposable
     [InlineData("Settings:storage-connection=Host=db", "AddPaxosStoreSql")]
     [InlineData("Settings:qouta=1", "quota-backend-bytes")]
     [InlineData("Settings:ELECTION_TIMEOUT=soon", "soon")]
-    [InlineData("ListenClientUrl=https://127.0.0.1:1", "TLS")]
+    [InlineData("ListenClientUrl=https://127.0.0.1:1", "Settings:cert-file and Settings:key-file")]
     public async Task A_bad_option_stops_the_start_before_any_file_is_written(string option, string hint)
     {
         using var host = Configure("a", option).Build();

@@ -106,6 +106,8 @@ public class ProjectBorderTests
                 ("Client", "Dialer.cs"),
                 ("Client", "OfflineChain.cs"),
                 ("Client", "Tls/*.cs"),
+                ("Embedded", "ClientFactory.cs"),
+                ("Embedded", "Hosting/ClientCertificates.cs"),
                 ("Embedded.Benchmark", "Benchmarks/Reports/Table.cs"),
                 ("S3", "Dialer.cs"),
                 ("S3", "OfflineChain.cs"),

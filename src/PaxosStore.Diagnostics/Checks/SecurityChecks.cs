@@ -51,7 +51,8 @@ internal static class SecurityChecks
                 cluster.Started.Where(member => member.Info.ClientUrls.Any(IsCleartext)),
                 "client traffic crosses the network unencrypted at",
                 cluster.IsEmbedded
-                    ? "Move ListenClientUrl to 127.0.0.1, and serve other hosts with app.MapPaxosStore()."
+                    ? "Set --cert-file and --key-file, and add an https:// URL on another port to ListenClientUrl "
+                        + "(docs/use/dotnet/embedded.md). Remove the http:// URL only when all clients have moved."
                     : "Create certificates (docs/operate/security.md), and add an https:// URL on another port to "
                         + "--listen-client-urls. Remove the http:// URL only when all clients have moved."
             ),

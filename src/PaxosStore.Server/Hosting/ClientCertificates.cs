@@ -5,18 +5,24 @@ using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Api.Common;
 using PaxosStore.Diagnostics;
+using PaxosStore.Node;
 using PaxosStore.Node.Network.Tls;
-using PaxosStore.Server.Logging;
-using PaxosStore.Server.Options;
+using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Server.Hosting;
 
 /// <summary>Provides TLS for the client ports. Each handshake uses the latest certificate files.</summary>
-internal sealed class ClientCertificates(ServerOptions options, ILogger logger, TimeProvider time)
-    : ClientTls,
-        IDisposable
+/// <remarks>
+/// <c>PaxosStore.Embedded</c> compiles this file too, because only the two hosts know both the member and its APIs.
+/// </remarks>
+internal sealed partial class ClientCertificates(
+    ClientTlsOptions options,
+    MemberSettings member,
+    IReadOnlyList<Uri> urls,
+    ILogger logger,
+    TimeProvider time
+) : ClientTls, IDisposable
 {
-    private readonly ClientTlsOptions _options = options.ClientTls;
     private readonly LogThrottle _logThrottle = new(time);
     private TlsFiles? _files;
     private CipherSuitesPolicy? _suites;
@@ -25,35 +31,34 @@ internal sealed class ClientCertificates(ServerOptions options, ILogger logger, 
     protected override X509Certificate2 Certificate => _files!.Current.Context.TargetCertificate;
 
     /// <inheritdoc/>
-    protected override bool SignsInByCertificate => _options.Settings.ClientCertAuth;
+    protected override bool SignsInByCertificate => options.Settings.ClientCertAuth;
 
     /// <summary>Loads the certificate files if any client URL uses TLS.</summary>
     /// <exception cref="MemberStartupException">A file is missing or invalid.</exception>
     internal void Open()
     {
-        var urls = CrossChecks.GetTlsUrls(options).ToArray();
-        if (urls.Length == 0)
+        if (urls.Count == 0)
         {
             return;
         }
 
-        var settings = _options.Settings;
+        var settings = options.Settings;
         if (settings.IsSelfSigned)
         {
-            var hosts = urls.Concat(options.Member.AdvertiseClientUrls)
+            var hosts = urls.Concat(member.AdvertiseClientUrls)
                 .Where(url => url.Host.Length > 0)
                 .Where(url => !OptionValue.IsWildcard(url))
                 .Select(url => url.DnsSafeHost);
             settings = SelfSigned.Provide(
                 settings,
-                Path.Combine(options.Member.DataDirectory, "fixtures", "client"),
+                Path.Combine(member.DataDirectory, "fixtures", "client"),
                 hosts.Append("localhost"),
                 time
             );
         }
 
         _files = TlsFiles.Open(settings, logger, time);
-        _suites = _options.Settings.CreateCipherPolicy();
+        _suites = options.Settings.CreateCipherPolicy();
     }
 
     /// <inheritdoc/>
@@ -71,7 +76,7 @@ internal sealed class ClientCertificates(ServerOptions options, ILogger logger, 
     {
         var material = _files!.Current;
         tls.ServerCertificateContext = material.Context;
-        tls.EnabledSslProtocols = _options.Protocols;
+        tls.EnabledSslProtocols = options.Protocols;
         tls.CipherSuitesPolicy = _suites;
         tls.AllowRenegotiation = false;
         if (!_files.Settings.IsMutual)
@@ -99,7 +104,7 @@ internal sealed class ClientCertificates(ServerOptions options, ILogger logger, 
     {
         if (_logThrottle.ShouldLog(reason.GetType().Name))
         {
-            Log.MalformedClientHello(logger, from, reason.Message);
+            LogMalformedClientHello(logger, from, reason.Message);
         }
     }
 
@@ -146,9 +151,20 @@ internal sealed class ClientCertificates(ServerOptions options, ILogger logger, 
         RecordRefusal(connection, "its certificate is refused");
         if (_logThrottle.ShouldLog($"{presented.Subject} {reason}"))
         {
-            Log.ClientRefused(logger, presented.Subject, reason!);
+            LogClientRefused(logger, presented.Subject, reason!);
         }
 
         return false;
     }
+
+    [LoggerMessage(12, LogLevel.Warning, "client refused subject={Subject}: {Reason}", EventName = "ClientRefused")]
+    private static partial void LogClientRefused(ILogger logger, string subject, string reason);
+
+    [LoggerMessage(
+        13,
+        LogLevel.Warning,
+        "a TLS handshake on a client port failed from={From}: the ClientHello is malformed ({Reason})",
+        EventName = "MalformedClientHello"
+    )]
+    private static partial void LogMalformedClientHello(ILogger logger, EndPoint? from, string reason);
 }

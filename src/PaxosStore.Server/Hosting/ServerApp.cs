@@ -34,11 +34,13 @@ internal static class ServerApp
         AddLogging(builder.Logging, options.Values);
         builder.AddOtlpExport(options.Member.Name);
         builder.Services.Configure<ConsoleLifetimeOptions>(lifetime => lifetime.SuppressStatusMessages = true);
-        builder.Services.AddSingleton(provider => new ClientCertificates(
-            options,
-            provider.GetRequiredService<ILoggerFactory>().CreateLogger("PaxosStore.Server.Tls"),
-            provider.GetRequiredService<TimeProvider>()
-        ));
+        builder.Services.AddSingleton(provider =>
+            CreateCertificates(
+                options,
+                provider.GetRequiredService<ILoggerFactory>().CreateLogger("PaxosStore.Server.Tls"),
+                provider.GetRequiredService<TimeProvider>()
+            )
+        );
         builder.Services.AddSingleton<ClientTls>(provider => provider.GetRequiredService<ClientCertificates>());
         builder.Services.AddHostedService<MemoryReleaser>();
         builder.Services.AddPaxosMember(options.Member);
@@ -53,6 +55,10 @@ internal static class ServerApp
         builder.WebHost.ConfigureKestrel(kestrel => Listen(kestrel, options));
         return builder.Build();
     }
+
+    /// <summary>Creates the TLS of all client ports. It reads no file yet.</summary>
+    internal static ClientCertificates CreateCertificates(ServerOptions options, ILogger logger, TimeProvider time) =>
+        new(options.ClientTls, options.Member, [.. CrossChecks.GetTlsUrls(options)], logger, time);
 
     /// <summary>Opens the data directory and starts the member, unless it runs already.</summary>
     /// <exception cref="MemberStartupException">The member can't start.</exception>

@@ -70,16 +70,6 @@ internal static partial class Log
     [LoggerMessage(11, LogLevel.Critical, "unexpected failure; please report it with the lines below")]
     internal static partial void Unexpected(this ILogger logger, Exception exception);
 
-    [LoggerMessage(12, LogLevel.Warning, "client refused subject={Subject}: {Reason}")]
-    internal static partial void ClientRefused(this ILogger logger, string subject, string reason);
-
-    [LoggerMessage(
-        13,
-        LogLevel.Warning,
-        "a TLS handshake on a client port failed from={From}: the ClientHello is malformed ({Reason})"
-    )]
-    internal static partial void MalformedClientHello(this ILogger logger, EndPoint? from, string reason);
-
     [LoggerMessage(14, LogLevel.Warning, "failed to notify systemd: {Reason}")]
     internal static partial void SystemdNotifyFailed(this ILogger logger, string reason);
 

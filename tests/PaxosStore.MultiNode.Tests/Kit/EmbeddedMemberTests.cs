@@ -102,6 +102,27 @@ public sealed class EmbeddedMemberTests(ITestOutputHelper output) : ApplicationS
 
     [Fact]
     [Trait("Suite", "Long")]
+    public Task A_role_that_the_members_omit_is_a_client_inside_the_scenario()
+    {
+        _roles = _members = [First, Second];
+        _configure = options =>
+        {
+            options.Members[First.Name] = "http://192.0.2.1:2380";
+            options.ListenClientUrl = "http://0.0.0.0:2379";
+        };
+        return RunAsync(() => RunOnAsync(RunScriptAsync, First));
+
+        async Task RunScriptAsync()
+        {
+            await AwaitStoreAsync();
+            await ClientOf(Second).PutAsync("color", "red");
+            Assert.Equal("red", await ClientOf(First).GetStringAsync("color"));
+            Assert.Equal((false, true), (MemberOf(First).IsClient, MemberOf(Second).IsClient));
+        }
+    }
+
+    [Fact]
+    [Trait("Suite", "Long")]
     public async Task Two_members_with_one_peer_URL_are_refused()
     {
         _roles = _members = [First, Second];

@@ -302,7 +302,7 @@ public sealed class ClientPortTests : IDisposable
                 ? [$"--cert-file={At("server.crt")}", $"--key-file={At("server.key")}"]
                 : [];
         var options = TestOptions.From([$"--listen-client-urls={url}", .. files, .. flags]);
-        var tls = new ClientCertificates(options, _log.CreateLogger("tls"), TimeProvider.System);
+        var tls = ServerApp.CreateCertificates(options, _log.CreateLogger("tls"), TimeProvider.System);
         tls.Open();
         var ownProtocolPort = FreePorts.One();
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());

@@ -17,7 +17,10 @@ namespace PaxosStore.Api.Etcd.Http.Mapping;
 /// each request first passes the checks for what the member's own port guarantees.
 /// </summary>
 /// <param name="mapping">What the routes serve.</param>
-/// <param name="getPort">Returns the member's side, or throws an <see cref="IOException"/> after a stop.</param>
+/// <param name="getPort">
+/// Returns the member's side. It throws an <see cref="IOException"/> after a stop, and an <see cref="HttpProblem"/> if
+/// the application runs no member.
+/// </param>
 /// <param name="host">The application's lifetime.</param>
 internal sealed class MappedFacade(
     FacadeMapping mapping,
@@ -60,6 +63,10 @@ internal sealed class MappedFacade(
             {
                 logger.MappingServesNobody(obstacle);
             }
+        }
+        catch (HttpProblem e)
+        {
+            logger.MappingServesNobody(e.Message);
         }
         catch (Exception e) when (e is IOException or OperationCanceledException or KvException)
         {

@@ -1,10 +1,10 @@
-namespace PaxosStore.Server.Options;
+namespace PaxosStore.Platform.Options;
 
 /// <summary>Suggests corrections for misspelled names.</summary>
-internal static class NameSuggestions
+public static class NameSuggestions
 {
     /// <summary>The candidate closest to <paramref name="typed"/>, or null if none is close.</summary>
-    internal static string? Find(string typed, IEnumerable<string> candidates)
+    public static string? Find(string typed, IEnumerable<string> candidates)
     {
         var best = candidates
             .Select(candidate => (candidate, distance: GetEditDistance(typed, candidate)))
@@ -20,7 +20,7 @@ internal static class NameSuggestions
     }
 
     /// <summary>The number of inserted, removed, replaced or swapped characters between two words.</summary>
-    internal static int GetEditDistance(string a, string b)
+    public static int GetEditDistance(string a, string b)
     {
         var rows = new int[a.Length + 1, b.Length + 1];
         for (var i = 0; i <= a.Length; i++)

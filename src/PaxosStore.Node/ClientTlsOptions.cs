@@ -1,12 +1,12 @@
 using System.Net.Security;
 using System.Security.Authentication;
-using PaxosStore.Node;
+using PaxosStore.Platform.Options;
 
-namespace PaxosStore.Server.Options;
+namespace PaxosStore.Node;
 
 /// <summary>The TLS options of the client ports.</summary>
 /// <param name="Settings">The certificates, TLS versions and cipher suites.</param>
-internal sealed record ClientTlsOptions(TlsSettings Settings)
+public sealed record ClientTlsOptions(TlsSettings Settings)
 {
     // As in etcd, the TLS 1.3 cipher suites are not configurable.
     private static readonly TlsCipherSuite[] Tls13Suites =
@@ -17,13 +17,13 @@ internal sealed record ClientTlsOptions(TlsSettings Settings)
     ];
 
     /// <summary>The allowed TLS versions.</summary>
-    internal SslProtocols Protocols => Settings.Protocols;
+    public SslProtocols Protocols => Settings.Protocols;
 
     /// <summary>The allowed cipher suites, or empty for the system defaults.</summary>
-    internal IReadOnlyList<TlsCipherSuite> CipherSuites => Settings.CipherSuites;
+    public IReadOnlyList<TlsCipherSuite> CipherSuites => Settings.CipherSuites;
 
     /// <exception cref="MemberStartupException">A cipher suite is unknown, or the version range is empty.</exception>
-    internal static ClientTlsOptions Read(OptionValues values)
+    public static ClientTlsOptions Read(OptionValues values)
     {
         var settings = new TlsSettings
         {
@@ -48,7 +48,7 @@ internal sealed record ClientTlsOptions(TlsSettings Settings)
     /// Gives the peer port the minimum version and the cipher suites too, as etcd does. That port always accepts
     /// TLS 1.3, so that a list of suites for the clients' certificates can't cut the members off from each other.
     /// </summary>
-    internal TlsSettings Restrict(TlsSettings peer) =>
+    public TlsSettings Restrict(TlsSettings peer) =>
         peer with
         {
             Protocols = Protocols == SslProtocols.Tls13 ? Protocols : SslProtocols.None,
