@@ -76,6 +76,7 @@ public sealed record Observation(MemberStatus Own, IReadOnlyList<MemberInfo> Mem
             apis with
             {
                 Clients = null,
+                AnonymousClients = null,
                 LastSeen = null,
                 Lockouts = apis.Lockouts?.Select(lockout => lockout with { Client = null }).ToArray(),
             };

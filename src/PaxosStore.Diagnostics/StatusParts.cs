@@ -335,6 +335,12 @@ public sealed record ServingStatus(
     /// <summary>Gets the clients that were working and can no longer sign in, or null if there is none.</summary>
     public IReadOnlyList<Lockout>? Lockouts { get; init; }
 
+    /// <summary>
+    /// Gets a few of each API's running clients without a user. Null if the member does not tell, or the reader may
+    /// learn no names.
+    /// </summary>
+    public IReadOnlyList<ActiveClient>? AnonymousClients { get; init; }
+
     /// <summary>Gets the rate of requests in the last seconds.</summary>
     public double RequestsPerSecond { get; init; }
 

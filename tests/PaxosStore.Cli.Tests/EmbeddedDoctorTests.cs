@@ -2,6 +2,7 @@ using System.Text.Json;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using PaxosStore.Client;
 using PaxosStore.Embedded;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
@@ -22,6 +23,7 @@ public sealed class EmbeddedDoctorTests : IDisposable
     );
     private readonly Dictionary<string, IHost> _hosts = [];
     private string _scheme = "http";
+    private Action<EmbeddedOptions>? _configure;
 
     public void Dispose()
     {
@@ -119,6 +121,61 @@ public sealed class EmbeddedDoctorTests : IDisposable
         }
     }
 
+    [Fact]
+    public async Task Members_on_three_hosts_that_serve_only_loopback_are_examined_from_one()
+    {
+        _configure = OnItsOwnHost;
+        await Task.WhenAll(Names.Select(name => StartAsync(name, Names)));
+        await Task.WhenAll(_hosts.Values.Select(host => host.Services.GetRequiredService<EmbeddedMember>().Ready));
+        await Poll.UntilAsync("all vote", async () => (await CtlAsync("a", "status", "--cluster")).Code == Ctl.Success);
+
+        var rows = JsonElement.Parse((await CtlAsync("a", "status", "--cluster", "-w", "json")).Output);
+        Assert.Equal(Names, rows.EnumerateArray().Select(row => row.GetProperty("name").GetString()));
+        Assert.Matches("ok +quorum", (await CtlAsync("a", "doctor")).Output);
+        Assert.Contains("a, b, c all publish", (await CtlAsync("a", "top")).AssertSuccess().Error, Ordinal);
+
+        // Only the application of c runs without a user, and a hears of that from c.
+        (await CtlAsync("a", "user", "add", "root", "--no-password")).AssertSuccess();
+        await _hosts["c"].Services.GetRequiredService<IPaxosStoreClient>().PutAsync("k", "v");
+        await Poll.UntilAsync("a knows the client of c", () =>
+            _hosts["a"]
+                .Services.GetRequiredService<EmbeddedMember>()
+                .Engine.Status.Observe()
+                .Peers.Any(peer => peer.Status.Apis is { AnonymousClients.Count: > 0 })
+        );
+        var refused = await CtlAsync("a", "auth", "enable");
+        refused.AssertFailure(Ctl.Failure, "would lock out a client without a user at member c (its application)");
+        Assert.Contains("the option User", refused.Error, Ordinal);
+
+        await _hosts["c"].StopAsync();
+        await ExpectAsync("a", "member c does not answer");
+        Assert.Equal(Ctl.Failure, (await CtlAsync("a", "status", "--cluster")).Code);
+        (await CtlAsync("a", "auth", "enable")).AssertFailure(Ctl.Failure, "member c has not listed its clients");
+
+        _configure += options => options.User = "root";
+        _hosts["c"].Dispose();
+        await StartAsync("c", Names);
+        await _hosts["c"].Services.GetRequiredService<IPaxosStoreClient>().PutAsync("k", "v");
+        await Poll.UntilAsync("it is enabled", async () => (await CtlAsync("a", "auth", "enable")).Code == Ctl.Success);
+    }
+
+    /// <summary>Gives each member a host name, and the client URL that leads to the member a on this machine.</summary>
+    private void OnItsOwnHost(EmbeddedOptions options)
+    {
+        options.ListenPeerUrl = options.Members[options.Name];
+        options.Settings["advertise-client-urls"] = $"http://127.0.0.1:{_ports["a"].Client}";
+        foreach (var name in Names)
+        {
+            options.Members[name] = $"http://{name}.test:{_ports[name].Peer}";
+        }
+
+        options.Adjust = member =>
+            member with
+            {
+                DialPeer = (_, port, cancellation) => member.DialPeer("127.0.0.1", port, cancellation),
+            };
+    }
+
     private async Task StartAsync(string name, string[] members, params string[] settings)
     {
         string[] options =
@@ -131,7 +188,7 @@ public sealed class EmbeddedDoctorTests : IDisposable
         ];
         var builder = Host.CreateEmptyApplicationBuilder(settings: null);
         builder.Configuration.AddCommandLine([.. options.Select(option => "PaxosStore:" + option)]);
-        builder.Services.AddPaxosStore();
+        builder.Services.AddPaxosStore(_configure);
         await (_hosts[name] = builder.Build()).StartAsync();
     }
 

@@ -60,8 +60,8 @@ public sealed class UserTests : IAsyncLifetime
         var stopped = $"http://127.0.0.1:{FreePorts.One()}";
         _api.Store.Members =
         [
-            new MemberInfo(InMemoryKvStore.Self, "one", ["http://a:1"], [_api.Endpoint], false),
-            new MemberInfo(2, "two", ["http://b:1"], [stopped], false) { IsUnreachable = true },
+            new MemberInfo(InMemoryKvStore.Self, "one", ["http://127.0.0.1:1"], [_api.Endpoint], false),
+            new MemberInfo(2, "two", ["http://127.0.0.1:2"], [stopped], false) { IsUnreachable = true },
         ];
         _api.Store.LeaderId = 0;
         _api.Store.Fault = new KvException(KvErrorCode.NoLeader);

@@ -94,6 +94,7 @@ internal sealed class ApiReporter(
             Lockouts = monitor.SignIns.FindLockouts(),
             RequestsPerSecond = Math.Round(rows.Sum(row => row.Counts.Requests) / seconds, 2),
             Requests = monitor.Times.Read(now),
+            AnonymousClients = monitor.SignIns.SampleAnonymous(),
             Clients = [.. clients.OrderByDescending(client => client.Requests).Take(MaxClients)],
         };
     }

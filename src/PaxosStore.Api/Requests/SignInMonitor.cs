@@ -32,6 +32,7 @@ internal sealed class SignInMonitor
     private const int MaxEntries = 4_096;
     private const int MaxListed = 256;
     private const int MaxLockouts = 8;
+    private const int MaxSampled = 4;
 
     // One mistyped password is no lockout.
     private const int MinFailures = 3;
@@ -117,6 +118,17 @@ internal sealed class SignInMonitor
             orderby client.IsRunning descending, entry.Value.WorkedAt descending
             group client by (client.Api, client.User.Length == 0, client.UsesCertificate);
         return [.. kinds.SelectMany(kind => kind.Take(MaxListed))];
+    }
+
+    /// <summary>Returns a few of each API's running clients without a user.</summary>
+    public ActiveClient[] SampleAnonymous()
+    {
+        var now = Now;
+        var apis =
+            from entry in _uses
+            where entry.Key.User.Length == 0 && entry.Value.IsRunning(now)
+            group entry by entry.Key.Api;
+        return [.. apis.SelectMany(api => api.Take(MaxSampled), (_, entry) => Describe(entry.Key, entry.Value, now))];
     }
 
     /// <summary>Enumerates the addresses of the known clients. They can repeat.</summary>

@@ -146,7 +146,7 @@ internal static class AuthCommands
 
         var census = await ClientCensus.TakeAsync(context, answers);
         var serving = cluster.Members.Where(member => member.IsVoter || (member.Info.IsReplica && !member.IsPending));
-        if (serving.FirstOrDefault(member => !census.Admitting.Contains(member.Id)) is { } silent)
+        if (serving.FirstOrDefault(member => census.FindAnonymous(member) is null) is { } silent)
         {
             var reason = census.Refusals.GetValueOrDefault(silent.Id, "it does not answer");
             throw new CtlException(
@@ -156,9 +156,9 @@ internal static class AuthCommands
         }
 
         var closing = api == StoreApi.Etcd ? Enum.GetValues<StoreApi>().Except(keptOpen) : [api];
-        var anonymous = census.Clients.Where(client =>
-            client is { User: "", IsRunning: true } && closing.Contains((StoreApi)client.Api)
-        );
+        var anonymous = serving
+            .SelectMany(member => census.FindAnonymous(member)!)
+            .Where(client => closing.Contains((StoreApi)client.Api));
         if (ClientCensus.Describe(anonymous) is { } names)
         {
             var others = anonymous.Select(client => (StoreApi)client.Api).Except([api]);
@@ -166,6 +166,11 @@ internal static class AuthCommands
             throw new CtlException(
                 $"nothing was changed, because that would lock out {names}. "
                     + (spare.Length > 0 ? $"To let the clients of other APIs go on, add {spare}. " : "")
+                    + (
+                        serving.Any(member => member.Status is { IsEmbedded: true })
+                            ? "A member's application needs only the option User, with a user that exists. "
+                            : ""
+                    )
                     + "First give each a user and its "
                     + "credentials, and restart it. A member can't see a password while authentication is disabled, so "
                     + $"then add {ClientCensus.AllowLockout.Name}. If it was only a command, such as one of etcdctl, "

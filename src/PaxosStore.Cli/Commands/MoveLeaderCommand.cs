@@ -33,17 +33,23 @@ internal static class MoveLeaderCommand
             return Ctl.Success;
         }
 
-        var client = leader == probe.Status.MemberId ? probe.Client : Connect(context, directory, leader);
+        var client =
+            leader == probe.Status.MemberId ? probe.Client : Connect(context, directory, leader, probe.Endpoint);
         await client.Maintenance.MoveLeaderAsync(target, context.Cancellation);
         context.Output.Result($"leadership moved from {from} to {to}", result);
         return Ctl.Success;
     }
 
-    private static PaxosStoreClient Connect(CommandContext context, MemberList directory, ulong leader) =>
-        directory.Find(leader) is { } member && MemberList.GetEndpoint(member) is { } endpoint
-            ? context.Cluster.Connect(endpoint)
-            : throw new CtlException(
+    private static PaxosStoreClient Connect(CommandContext context, MemberList directory, ulong leader, Uri follower) =>
+        (directory.Find(leader) is { } member ? MemberList.GetEndpoint(member) : null) switch
+        {
+            null => throw new CtlException(
                 $"the leader {directory.GetName(leader)} has not published a client URL: specify "
                     + "its address with --endpoints"
-            );
+            ),
+            { IsLoopback: true } endpoint when endpoint == follower => throw new CtlException(
+                $"the leader {directory.GetName(leader)} serves clients only on its own host: run the command there"
+            ),
+            var endpoint => context.Cluster.Connect(endpoint),
+        };
 }

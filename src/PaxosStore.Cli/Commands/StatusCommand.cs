@@ -1,12 +1,15 @@
 using PaxosStore.Cli.Connections;
 using PaxosStore.Cli.Parsing;
 using PaxosStore.Formats;
+using PaxosStore.Kv;
 
 namespace PaxosStore.Cli.Commands;
 
 /// <summary>Shows the status of each endpoint.</summary>
 internal static class StatusCommand
 {
+    private const string ByPeers = "(by peers)";
+
     // How long to ask again before reporting a quorum problem. After a member starts, its links can seem down for a
     // second, until they are tested again.
     private static readonly TimeSpan SettleTime = TimeSpan.FromSeconds(1.5);
@@ -39,7 +42,11 @@ internal static class StatusCommand
             context.Output.Warn($"problem: {problem.Message}\n  -> {HealthAnswer.GetAdvice(problem)}");
         }
 
-        var rows = Array.ConvertAll(answers, answer => CreateRow(answer, diagnosis));
+        StatusRow[] rows =
+        [
+            .. answers.Select(answer => CreateRow(answer, diagnosis)),
+            .. diagnosis is not null && context.Get(CommonOptions.WholeCluster) ? ListUnasked(answers, diagnosis) : [],
+        ];
         context.Output.Table(
             rows,
             new("endpoint", row => row.Endpoint),
@@ -82,7 +89,26 @@ internal static class StatusCommand
             };
         }
 
-        var role = answer.Member switch
+        return CreateRow(answer.Endpoint.Authority, own, seen.Members, diagnosis!);
+    }
+
+    /// <summary>Lists the members without a client port that this host can reach, as their peers see them.</summary>
+    private static IEnumerable<StatusRow> ListUnasked(HealthAnswer[] answers, Diagnosis diagnosis) =>
+        from member in diagnosis.Members
+        where !member.IsPending && HealthAnswer.FindEndpoint(member.Info, answers) is null
+        where !answers.Any(answer => answer.Seen?.Own.Id == member.Id)
+        select member.Status is { } status
+            ? CreateRow(ByPeers, status, diagnosis.Reference.Members, diagnosis)
+            : new StatusRow(ByPeers, "unreachable", ["its peers have no recent answer"]) { Name = member.Name };
+
+    private static StatusRow CreateRow(
+        string endpoint,
+        MemberStatus own,
+        IReadOnlyList<MemberInfo> members,
+        Diagnosis diagnosis
+    )
+    {
+        var role = members.FirstOrDefault(member => member.Id == own.Id) switch
         {
             _ when own is { State: null } or { LacksVote: true } => "waiting",
             { IsStandby: true } => "standby",
@@ -90,19 +116,19 @@ internal static class StatusCommand
             null or { IsNonVoting: true } => "nonVoting",
             _ => own.LeaderId == own.Id ? "leader" : "voter",
         };
-        var errors = diagnosis!
+        var errors = diagnosis
             .Problems.Where(problem =>
                 problem.StopsWrites
                 || (problem.MemberIds.Contains(own.Id) && problem.Check is Diagnosis.QuorumCheck or "lag")
             )
             .Select(problem => problem.Message);
-        return new StatusRow(answer.Endpoint.Authority, role, [.. errors])
+        return new StatusRow(endpoint, role, [.. errors])
         {
             Id = $"{own.Id:x}",
             Name = own.Name,
             Version = own.Version,
             Leader = own.LeaderId == 0 ? null : $"{own.LeaderId:x}",
-            LeaderName = seen.Members.FirstOrDefault(other => other.Id == own.LeaderId)?.Name,
+            LeaderName = members.FirstOrDefault(other => other.Id == own.LeaderId)?.Name,
             Term = own.Term,
             Revision = own.State?.Revision,
             Chosen = own.ChosenSlot,

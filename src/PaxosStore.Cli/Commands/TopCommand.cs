@@ -105,12 +105,21 @@ internal static class TopCommand
             return [(only.Name, context.Client)];
         }
 
+        // Members on several hosts may all publish 127.0.0.1:2379. The requests at this host must count only once.
+        var ports = directory
+            .Members.ToLookup(MemberList.GetEndpoint, member => member.Name)
+            .Where(port => port.Key is not null);
+        foreach (var port in ports.Where(port => port.Count() > 1))
+        {
+            context.Output.Warn(
+                $"warning: {string.Join(", ", port)} all publish {port.Key!.Authority}, so only the requests at one of "
+                    + "them are shown: run the command on each host"
+            );
+        }
+
         (string, PaxosStoreClient)[] members =
         [
-            .. from member in directory.Members
-            let endpoint = MemberList.GetEndpoint(member)
-            where endpoint is not null
-            select (member.Name, context.Cluster.Connect(endpoint)),
+            .. ports.Select(port => (string.Join(" or ", port), context.Cluster.Connect(port.Key!))),
         ];
         return members.Length > 0 ? members : throw new CtlException("no member has published a client URL yet");
     }

@@ -62,7 +62,7 @@ internal sealed record HealthAnswer(Uri Endpoint, Observation? Seen, PaxosStoreE
         var answers = await AskAsync(context, context.Cluster.Endpoints);
         var others = (Diagnose(answers)?.Reference.Members ?? [])
             .ExceptBy(answers.Select(answer => answer.Member?.Id), member => member.Id)
-            .Select(GetEndpoint)
+            .Select(member => FindEndpoint(member, answers))
             .OfType<Uri>()
             .Except(context.Cluster.Endpoints)
             .ToList();
@@ -128,7 +128,7 @@ internal sealed record HealthAnswer(Uri Endpoint, Observation? Seen, PaxosStoreE
             where
                 !observations.Exists(seen => (seen.Own.ClusterId, seen.Own.Id) == (reference.Own.ClusterId, member.Id))
             from answer in answers
-            where answer.Endpoint == GetEndpoint(member)
+            where answer.Endpoint == FindEndpoint(member, answers)
             select answer.DescribeFailure(member.Id);
         return new Diagnosis(observations, [.. ports], TimeProvider.System.GetUtcNow());
     }
@@ -137,9 +137,29 @@ internal sealed record HealthAnswer(Uri Endpoint, Observation? Seen, PaxosStoreE
     internal static Uri? GetEndpoint(MemberInfo? member) =>
         member?.ClientUrls.Select(url => OptionValue.ParseUrl(url.TrimEnd('/'))).FirstOrDefault(url => url is not null);
 
+    /// <summary>Returns a member's client URL, unless that is the loopback address of another host.</summary>
+    /// <remarks>
+    /// Three hosts may each serve only <c>127.0.0.1:2379</c>. From the first of them, that URL leads to the first
+    /// member, so the other two would seem to have lost their ports to another process. Their peers report on them.
+    /// </remarks>
+    internal static Uri? FindEndpoint(MemberInfo member, IEnumerable<HealthAnswer> answers)
+    {
+        var endpoint = GetEndpoint(member);
+        if (endpoint is not { IsLoopback: true } || GetPeerUrl(member) is not { IsLoopback: false } peer)
+        {
+            return endpoint;
+        }
+
+        var local = answers.Where(answer => answer.Endpoint.IsLoopback);
+        return local.Any(answer => GetPeerUrl(answer.Member)?.Host == peer.Host) ? endpoint : null;
+    }
+
     /// <summary>Returns the advice with its command, or null if there is none.</summary>
     internal static string? GetAdvice(Finding finding) =>
         finding.Command is null ? finding.Advice : $"{finding.Advice} The command is '{finding.Command}'.";
+
+    private static Uri? GetPeerUrl(MemberInfo? member) =>
+        member?.PeerUrls.Select(url => OptionValue.ParseUrl(url.TrimEnd('/'))).FirstOrDefault();
 
     private PortFailure DescribeFailure(ulong member) =>
         Failure switch
