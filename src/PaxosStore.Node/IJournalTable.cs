@@ -24,6 +24,11 @@ public interface IJournalTable
     /// <summary>Returns whether the database has the table and its index.</summary>
     Task<bool> ExistsAsync();
 
+    /// <summary>
+    /// Returns the statement with which an administrator creates the table, or null if the member may do so itself.
+    /// </summary>
+    Task<string?> FindForbiddenCreationAsync();
+
     /// <summary>Lists the journals of all members, beginning with the one that has the newest row.</summary>
     Task<IReadOnlyList<StoredJournal>> ListAsync();
 

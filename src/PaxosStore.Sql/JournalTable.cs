@@ -41,6 +41,8 @@ internal sealed class JournalTable
     private readonly string _tags;
     private readonly string _writer;
     private readonly string[] _columns;
+    private readonly string _schema;
+    private readonly string _definition;
 
     public JournalTable(SqlStorage storage, Config plugin)
     {
@@ -69,6 +71,13 @@ internal sealed class JournalTable
             Quote(journal.ColumnNames.Identifier),
             Quote(journal.ColumnNames.Manifest),
         ];
+        _schema = hasSchema ? Quote(tables.SchemaName!) : "";
+        _definition =
+            $"CREATE TABLE {Name} ({_ordering} bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, "
+            + $"{_id} varchar(255) NOT NULL, {_number} bigint NOT NULL, {_message} bytea NOT NULL, "
+            + $"{Quote(journal.ColumnNames.Manifest)} varchar(500), {Quote(journal.ColumnNames.Identifier)} integer, "
+            + $"{_tags} varchar(100), {_writer} varchar(128), {Quote(journal.ColumnNames.Created)} bigint NOT NULL, "
+            + $"{Quote(journal.ColumnNames.Deleted)} boolean NOT NULL, UNIQUE ({_id}, {_number}))";
     }
 
     /// <summary>Gets the configuration of a plug-in that uses this table.</summary>
@@ -90,6 +99,18 @@ internal sealed class JournalTable
             ? "SELECT 1 FROM pg_index WHERE indrelid = to_regclass(@p0) AND indisunique AND indnkeyatts = 2"
             : "SELECT 1 FROM sqlite_schema WHERE type = 'index' AND '\"' || tbl_name || '\"' = @p0";
         return await connection.QueryAsync(sql, Name).ConfigureAwait(false) is not [];
+    }
+
+    /// <inheritdoc cref="IJournalTable.FindForbiddenCreationAsync"/>
+    public async Task<string?> FindForbiddenCreationAsync(DbConnection connection)
+    {
+        const string Sql = """
+            SELECT has_schema_privilege(
+                to_regnamespace(coalesce(nullif(@p0, ''), quote_ident(current_schema()))), 'CREATE')
+            """;
+        return _storage.IsServer && await connection.QueryAsync(Sql, _schema).ConfigureAwait(false) is [[false]]
+            ? _definition
+            : null;
     }
 
     /// <summary>Returns false for a missing table, and for one with other columns or of another role.</summary>

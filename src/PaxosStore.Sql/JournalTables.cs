@@ -55,6 +55,8 @@ internal sealed class JournalTables : IJournalTable
 
     public Task<bool> ExistsAsync() => _storage.ConnectAsync(Own.ExistsAsync);
 
+    public Task<string?> FindForbiddenCreationAsync() => _storage.ConnectAsync(Own.FindForbiddenCreationAsync);
+
     public Task<IReadOnlyList<StoredJournal>> ListAsync() =>
         _storage.ConnectAsync<IReadOnlyList<StoredJournal>>(async connection =>
         {

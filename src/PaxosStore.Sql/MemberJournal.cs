@@ -70,7 +70,7 @@ internal sealed class MemberJournal : PagedJournal
     )
     {
         // The acceptor has one write in progress at a time.
-        var write = messages.Single();
+        var write = MarkAsOwn(messages.Single());
         await _writer.AppendAsync(write.HighestSequenceNr, InsertAsync).ConfigureAwait(false);
 
         // To Akka.Persistence, null means that the journal has rejected nothing.
@@ -95,4 +95,15 @@ internal sealed class MemberJournal : PagedJournal
         long toSequenceNr,
         CancellationToken cancellationToken
     ) => Task.Run(() => _writer.TruncateAsync(toSequenceNr), cancellationToken);
+
+    /// <summary>
+    /// The writer knows its rows by their <c>writer_uuid</c>, and stops the member at a row of anybody else. Up to
+    /// 1.5.73 the plug-in fills that column from its constructor, and from 1.5.77 on from the event. Both get the ID.
+    /// </summary>
+    private AtomicWrite MarkAsOwn(AtomicWrite write) =>
+        new(
+            ((IEnumerable<IPersistentRepresentation>)write.Payload)
+                .Select(row => row.Update(row.SequenceNr, row.PersistenceId, row.IsDeleted, row.Sender, _writer.Id))
+                .ToImmutableList()
+        );
 }

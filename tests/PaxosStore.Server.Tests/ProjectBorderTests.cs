@@ -75,6 +75,22 @@ public class ProjectBorderTests
         Assert.All(packages, package => Assert.DoesNotMatch("(?i)consul|zookeeper|yarp|arsoft|dns|aws|/.*-", package));
     }
 
+    /// <summary>A package's nuspec gets the ranges with which its project is restored.</summary>
+    [Theory]
+    [InlineData("Node")]
+    [InlineData("Sql")]
+    public void A_package_accepts_no_Akka_beyond_the_line_that_we_have_read(string project)
+    {
+        var assets = JsonNode.Parse(Repository.Read($"src/{Prefix}{project}/obj/project.assets.json"))!;
+        var ranges = assets["project"]!["frameworks"]!["net10.0"]!["dependencies"]!
+            .AsObject()
+            .Where(package => package.Key.StartsWith("Akka", StringComparison.Ordinal))
+            .Select(package => (string?)package.Value!["version"]);
+
+        Assert.NotEmpty(ranges);
+        Assert.All(ranges, range => Assert.Matches(@", 1\.5\.\d+\]$", range));
+    }
+
     [Theory]
     [InlineData("sql", "Sql")]
     [InlineData("AWSSDK", "S3")]

@@ -1,3 +1,4 @@
+using System.Text.RegularExpressions;
 using Akka.Configuration;
 using Npgsql;
 using PaxosStore.Kv;
@@ -48,6 +49,48 @@ public sealed partial class SqlStorageTests
         await site.FormAsync("a");
 
         await site.JournalsAreAsync(site.JournalOf("a"));
+    }
+
+    [SkippableFact]
+    [Trait("Suite", "Long")]
+    public async Task A_role_that_may_not_create_the_table_is_told_the_documented_statement()
+    {
+        var sql = await DatabaseAsync(Postgres);
+        await using var administrator = new Site(sql);
+        await administrator.ExecuteAsync("CREATE ROLE app LOGIN; REVOKE CREATE ON SCHEMA public FROM PUBLIC");
+        await using var site = new Site(sql with { Connection = $"{sql.Connection};Username=app" });
+        var documented = ReadDocumentedSql()[0];
+
+        var refusal = Assert.Throws<MemberStartupException>(() => site.Start("a", ["a"]));
+        Assert.Contains(Plain(documented.Split(';')[0]), Plain(refusal.Message), StringComparison.Ordinal);
+        await administrator.ExecuteAsync(documented);
+
+        await site.FormAsync("a");
+        await site.Cluster.PutAsync("a", "key", Secret);
+        await site.RestartAsync("a");
+        Assert.Equal(Secret, await site.Cluster.GetAsync("a", "key"));
+
+        static string Plain(string statement) => Regex.Replace(statement, @"[\s""]", "");
+    }
+
+    [SkippableFact]
+    [Trait("Suite", "Long")]
+    public async Task A_table_that_shares_a_sequence_gets_its_own_as_documented()
+    {
+        await using var site = new Site(await DatabaseAsync(Postgres));
+        var documented = ReadDocumentedSql();
+        var former = documented[0]
+            .Split(';')[0]
+            .Replace("paxosstore_journal", "journal", StringComparison.Ordinal)
+            .Replace("bigint GENERATED ALWAYS AS IDENTITY", "bigserial", StringComparison.Ordinal);
+        await site.ExecuteAsync($"{former}; CREATE TABLE paxosstore_journal (LIKE journal INCLUDING ALL)");
+        await site.FormAsync("a");
+
+        await site.ExecuteAsync($"{documented[1]} DROP TABLE journal");
+        await site.RestartAsync("a");
+
+        await site.Cluster.PutAsync("a", "key", Secret);
+        Assert.Equal([site.JournalOf("a")], await site.FindAsync(Secret));
     }
 
     [SkippableFact]
@@ -224,6 +267,13 @@ public sealed partial class SqlStorageTests
             await standby.DisposeAsync();
         }
     }
+
+    private static string[] ReadDocumentedSql() =>
+        [
+            .. File.ReadAllText(Path.Combine(Repository.Root, "docs/reference/storage.md"))
+                .Split("```sql")[1..]
+                .Select(block => block.Split("```")[0]),
+        ];
 
     /// <summary>Such a member writes the same rows as version 0.1, and refuses the same directories.</summary>
     private static MemberSettings AsFirstVersion(MemberSettings settings) =>

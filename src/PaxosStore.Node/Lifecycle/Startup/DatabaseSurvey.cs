@@ -93,11 +93,19 @@ internal sealed class DatabaseSurvey(
         var overrides = settings.AkkaOverrides;
         try
         {
-            if (await database.OpenTable(overrides).ExistsAsync().ConfigureAwait(false))
+            var table = database.OpenTable(overrides);
+            if (await table.ExistsAsync().ConfigureAwait(false))
             {
                 overrides = ConfigurationFactory
                     .ParseString("akka.persistence.journal.sql.auto-initialize = off")
                     .WithFallback(overrides);
+            }
+            else if (await table.FindForbiddenCreationAsync().ConfigureAwait(false) is { } statement)
+            {
+                throw new MemberStartupException(
+                    "the database lacks the journal's table, and the member's role may not create it. Let an "
+                        + $"administrator run this, and grant the role its use (docs/reference/storage.md): {statement}"
+                );
             }
         }
         catch (DbException e)
