@@ -36,7 +36,6 @@ public sealed class MajoritySpec(ITestOutputHelper output) : ApplicationSpec(out
 
     protected override void Configure(HostApplicationBuilder builder, ApplicationNode node)
     {
-        builder.Configuration["ManagementPort"] = $"{FindFreePort()}";
         builder.Services.AddPaxosStore();
         builder.Services.AddAkka("shop", akka => akka.WithPaxosStore().WithShop(builder.Configuration));
     }

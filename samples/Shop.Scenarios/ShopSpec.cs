@@ -12,11 +12,8 @@ namespace Shop.Scenarios;
 /// <summary>Runs a node of the shop for each role, with the settings of production.</summary>
 public abstract class ShopSpec(ITestOutputHelper output) : ApplicationSpec(output.WriteLine)
 {
-    protected override void Configure(HostApplicationBuilder builder, ApplicationNode node)
-    {
-        builder.Configuration["ManagementPort"] = $"{FindFreePort()}";
+    protected override void Configure(HostApplicationBuilder builder, ApplicationNode node) =>
         builder.Services.AddAkka("shop", akka => akka.WithShop(builder.Configuration));
-    }
 
     /// <summary>Waits until one of these nodes writes to the ledger, and returns its fencing token.</summary>
     protected async Task<long> AwaitBillingAsync(params RoleName[] nodes)

@@ -32,7 +32,7 @@ public sealed class SplitBrainSpec(ITestOutputHelper output) : ApplicationSpec(o
     protected override void Configure(HostApplicationBuilder builder, ApplicationNode node) =>
         builder.Services.AddAkka("mail", akka =>
             akka.WithClustering()
-                .WithPaxosFailover()
+                .WithPaxosClustering()
                 .WithSingleton<Mailer>("mailer", Props.Create(() => new Mailer(node.Role, _mailers)))
         );
 

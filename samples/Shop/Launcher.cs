@@ -43,8 +43,7 @@ internal static class Launcher
 
     private static async Task SuperviseAsync(string name, string[] arguments, CancellationToken stop)
     {
-        string[] ports = [$"--Port={FindPort()}", $"--ManagementPort={FindPort()}"];
-        string[] command = [typeof(Launcher).Assembly.Location, .. ports, .. arguments];
+        string[] command = [typeof(Launcher).Assembly.Location, $"--Port={FindPort()}", .. arguments];
 
         // Only the first start names the customers. After that, their subscriptions return from the store.
         string[] customers = ["--Subscribe=ann,bob"];

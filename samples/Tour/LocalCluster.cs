@@ -110,7 +110,6 @@ internal sealed class LocalCluster : IDisposable
         [
             .. Path.GetFileNameWithoutExtension(program) == "dotnet" ? new[] { typeof(Node).Assembly.Location } : [],
             $"--Port={_ports[name].Akka}",
-            $"--Seed=akka.tcp://tour@127.0.0.1:{_ports.Values.First().Akka}",
             $"--PaxosStore:Name={name}",
             $"--PaxosStore:DataDirectory={Path.Combine(_directory.FullName, name)}",
             $"--PaxosStore:ListenClientUrl={UrlOf(name)}",

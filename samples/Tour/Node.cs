@@ -22,15 +22,14 @@ internal static partial class Node
         // LocalCluster passes the ports, and the section "PaxosStore" with the member's name, peers and SQLite file.
         var builder = Host.CreateApplicationBuilder(args);
         var port = builder.Configuration.GetValue<int>("Port");
-        var cluster = new ClusterOptions { SeedNodes = [builder.Configuration["Seed"]!] };
 
         builder.Services.AddPaxosStore(); // the member: proposer, acceptor and learner
         builder.Services.AddPaxosStoreSql(); // its journal: Akka.Persistence.Sql
         builder.Services.AddAkka("tour", akka =>
             akka.WithRemoting("127.0.0.1", port)
-                .WithClustering(cluster)
+                .WithClustering()
                 .WithPaxosStore() // the facade actor
-                .WithPaxosFailover() // downing, and a lease for each singleton and shard
+                .WithPaxosClustering() // no seed nodes; downing, and a lease for each singleton and shard
                 .WithSingleton<Clerk>("clerk", Props.Create<Clerk>(builder.Configuration["PaxosStore:Name"]))
                 .ConfigureLoggers(loggers => loggers.ClearLoggers().AddLoggerFactory())
         );

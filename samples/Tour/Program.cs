@@ -14,10 +14,10 @@ Console.WriteLine("Starting three nodes. Each embeds a member of the store, whic
 using var cluster = new LocalCluster("a", "b", "c");
 
 await cluster.AwaitAnswerAsync("a", "count", answer => answer == "3");
-await cluster.AwaitAnswerAsync("a", "get clerk", answer => answer == "a");
+var oldest = await cluster.AwaitAnswerAsync("a", "get clerk", answer => cluster.Running.Contains(answer));
 
-// The oldest node runs the singleton. It shall lead the store too, so that one crash takes both.
-await cluster.MakeLeaderAsync("a");
+// The node that has started the cluster runs the singleton. It shall lead the store too, so that one crash takes both.
+await cluster.MakeLeaderAsync(oldest);
 Console.WriteLine("1. 3 nodes have formed an Akka cluster. Their members elect a leader over Akka.Remote:");
 var leader = PrintElection(await cluster.TakeLogAsync());
 var writer = cluster.Running.First(name => name != leader);

@@ -87,8 +87,11 @@ public abstract class ApplicationSpec : MultiNodeSpec
     /// <remarks>
     /// <para>
     /// Akka.Remote gets a free port on 127.0.0.1, without TLS, and with only the kit's transport adapter. The first
-    /// role is the seed node, and a later node joins any running node. The kit stops Cluster Bootstrap once the node is
-    /// up. Akka logs to the host's <c>ILoggerFactory</c>. A node without a member gets a client with the default
+    /// role is the seed node, and a later node joins any running node. That holds with <c>WithPaxosClustering</c> too,
+    /// and the kit stops Cluster Bootstrap once the node is up.
+    /// </para>
+    /// <para>
+    /// Akka logs to the host's <c>ILoggerFactory</c>. A node without a member gets a client with the default
     /// options and no user, also as the services <c>IPaxosStoreClient</c> and <c>PaxosStoreClient</c>. If other nodes
     /// embed members, that client calls the initial ones, and a partition cuts its links too.
     /// </para>

@@ -188,7 +188,10 @@ internal sealed class NodeHost
               enable-ssl = off
               applied-adapters = [relay]
             }
+
+            # The kit joins the nodes, so that the first role is the oldest.
             akka.cluster.seed-nodes = []
+            akka.paxos-store.downing.form-cluster = off
 
             # The nodes share the process with the tests, and start at the same time.
             akka.coordinated-shutdown { exit-clr = off, run-by-clr-shutdown-hook = off }

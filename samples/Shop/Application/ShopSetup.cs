@@ -2,8 +2,6 @@ using Akka.Actor;
 using Akka.Cluster.Hosting;
 using Akka.Cluster.Sharding;
 using Akka.Hosting;
-using Akka.Management;
-using Akka.Management.Cluster.Bootstrap;
 using Akka.Remote.Hosting;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Logging;
@@ -16,11 +14,9 @@ internal static class ShopSetup
 {
     public static AkkaConfigurationBuilder WithShop(this AkkaConfigurationBuilder akka, IConfiguration configuration)
     {
-        var host = configuration.GetValue("Host", "127.0.0.1");
         akka.ConfigureLoggers(loggers => loggers.ClearLoggers().AddLoggerFactory());
-        akka.WithRemoting(host, configuration.GetValue("Port", 4053));
-        akka.WithClustering().WithPaxosFailover();
-        AddDiscovery(akka, host, configuration.GetValue("ManagementPort", 8558));
+        akka.WithRemoting(configuration.GetValue("Host", "127.0.0.1"), configuration.GetValue("Port", 4053));
+        akka.WithClustering().WithPaxosClustering();
         AddActors(akka);
         AddSubscriptions(akka, configuration["Subscribe"]?.Split(',') ?? []);
         return akka;
@@ -28,16 +24,6 @@ internal static class ShopSetup
 
     public static void AddShopConsole(this ILoggingBuilder logging) =>
         logging.SetMinimumLevel(LogLevel.Error).AddSimpleConsole(console => console.SingleLine = true);
-
-    private static void AddDiscovery(AkkaConfigurationBuilder akka, string host, int managementPort)
-    {
-        akka.WithPaxosDiscovery();
-        akka.WithAkkaManagement(host, managementPort);
-
-        // The filter would hide the nodes that share a host, and so use other ports.
-        akka.WithClusterBootstrap(bootstrap => bootstrap.ContactPoint.FilterOnFallbackPort = false, autoStart: false);
-        akka.AddStartup((system, _) => ManagementServer.StartAsync(system));
-    }
 
     private static void AddActors(AkkaConfigurationBuilder akka)
     {

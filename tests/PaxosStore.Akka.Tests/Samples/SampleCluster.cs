@@ -80,10 +80,7 @@ internal sealed class SampleCluster : IAsyncDisposable
             return roster.Caller is null && roster.Survivors.Select(name => name.Split('#')[0]).SequenceEqual(expected);
         });
 
-    public async Task<Roster> ReadRosterAsync() =>
-        (await new RosterStore(_client, "akka/clusters/shop/").ReadAsync(default, withAnswers: false, default))
-            .Reading
-            .Roster;
+    public async Task<Roster> ReadRosterAsync() => (await ReadAsync()).Roster;
 
     /// <summary>Waits until these nodes write the singleton's key, and then until they write all keys.</summary>
     /// <returns>The clock's time at the end of each wait.</returns>
@@ -111,8 +108,15 @@ internal sealed class SampleCluster : IAsyncDisposable
         await UntilAsync("all nodes form one cluster", async () =>
         {
             Array.ForEach([.. Nodes.Except(Healthy).Where(node => !node.IsRunning)], node => node.Start());
-            var views = await Task.WhenAll(Nodes.Select(node => node.MembersAsync()));
-            return views.All(view => view.SetEquals(Nodes.Select(node => node.Address)));
+            if (!Nodes.All(node => node.HasJoined))
+            {
+                return false;
+            }
+
+            // The store admits only the sessions of one cluster.
+            var reading = await ReadAsync();
+            return reading.Sessions.Count == Nodes.Length
+                && reading.Sessions.All(node => node.Value.IsAdmitted && reading.Roster.Survivors.Contains(node.Key));
         });
         Healthy = Nodes;
         await AwaitWorkingAsync(Nodes, Stopwatch.StartNew());
@@ -166,6 +170,9 @@ internal sealed class SampleCluster : IAsyncDisposable
         var words = entry.Value.ToString().Split(' ');
         return new Holder(Address.Parse(words[1]), ActorUid: 0, long.Parse(words[0]));
     }
+
+    private async Task<Reading> ReadAsync() =>
+        (await new RosterStore(_client, "akka/clusters/shop/").ReadAsync(default, withAnswers: false, default)).Reading;
 
     // The store's history holds every write that the ledger has accepted.
     private async Task CheckLedgerAsync()

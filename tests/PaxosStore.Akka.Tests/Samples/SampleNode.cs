@@ -1,4 +1,3 @@
-using System.Net.Http.Json;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Blackbox;
 using PaxosStore.Testing.Processes;
@@ -8,15 +7,14 @@ namespace PaxosStore.AkkaNet.Tests.Samples;
 /// <summary>One process of a sample. It gets only addresses, customers and a log level, and no settings.</summary>
 internal sealed class SampleNode(string sample, string name, string directory) : IDisposable
 {
-    private static readonly HttpClient Http = new() { Timeout = TimeSpan.FromSeconds(5) };
+    private static readonly string[] JoinMessages = ["Welcome from", "is JOINING itself"];
 
     private BackgroundProcess? _process;
+    private int _earlierLog;
 
     public string Name => name;
 
     public int Port { get; } = FreePorts.One();
-
-    public int ManagementPort { get; } = FreePorts.One();
 
     /// <summary>The port on which an embedded member listens for its peers.</summary>
     public int PeerPort { get; } = FreePorts.One();
@@ -32,6 +30,9 @@ internal sealed class SampleNode(string sample, string name, string directory) :
 
     /// <summary>The output of all processes that this node has run.</summary>
     public string Log => _process?.Log ?? "";
+
+    /// <summary>Whether the running process has joined a cluster, or started one.</summary>
+    public bool HasJoined => IsRunning && JoinMessages.Any(Log[_earlierLog..].Contains);
 
     // All nodes share the loopback address, so the packet filter tells them apart by their group.
     private string Group => $"{Port}";
@@ -49,6 +50,7 @@ internal sealed class SampleNode(string sample, string name, string directory) :
         // No message reaches a subscription after the first start, so only the store can bring it back.
         string[] customers = _process is null ? [$"--Subscribe={string.Join(',', Subscriptions.Customers)}"] : [];
         _process?.Dispose();
+        _earlierLog = Log.Length;
         _process = new BackgroundProcess(
             Path.Combine(directory, $"{name}.log"),
             [
@@ -56,7 +58,6 @@ internal sealed class SampleNode(string sample, string name, string directory) :
                 "dotnet",
                 AssemblyOf(sample),
                 $"--Port={Port}",
-                $"--ManagementPort={ManagementPort}",
                 "--Logging:LogLevel:Default=Information",
                 .. customers,
                 .. Arguments,
@@ -72,7 +73,7 @@ internal sealed class SampleNode(string sample, string name, string directory) :
     public async Task FilterAsync(SampleNode other, bool isCut)
     {
         Assert.True(FaultTools.Sandbox, "Partitions need the sandbox. Run tests/System/akka-faults.sh.");
-        foreach (var port in (int[])[other.Port, other.ManagementPort, other.PeerPort])
+        foreach (var port in (int[])[other.Port, other.PeerPort])
         {
             var rule = $"OUTPUT -p tcp --dport {port} -m owner --gid-owner {Group} -j DROP";
             var result = await Programs.RunAsync("iptables", ["-w", isCut ? "-A" : "-D", .. rule.Split(' ')]);
@@ -80,28 +81,7 @@ internal sealed class SampleNode(string sample, string name, string directory) :
         }
     }
 
-    /// <summary>Returns the addresses of the members that this node can reach; none if it does not answer.</summary>
-    public async Task<HashSet<string>> MembersAsync()
-    {
-        try
-        {
-            var url = $"http://127.0.0.1:{ManagementPort}/bootstrap/seed-nodes";
-            var seeds = await Http.GetFromJsonAsync<SeedList>(url);
-            return [.. seeds!.Nodes.Select(seed => $"akka.tcp://shop@{seed.Node.Host}:{seed.Node.Port}")];
-        }
-        catch (Exception e) when (e is HttpRequestException or TaskCanceledException)
-        {
-            return [];
-        }
-    }
-
     public void Dispose() => _process?.Dispose();
 
     public override string ToString() => name;
-
-    private sealed record SeedList(Seed[] Nodes);
-
-    private sealed record Seed(SeedAddress Node);
-
-    private sealed record SeedAddress(string Host, int Port);
 }

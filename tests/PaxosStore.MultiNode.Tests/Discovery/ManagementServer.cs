@@ -7,7 +7,7 @@ using Akka.Management.Cluster.Bootstrap;
 using Akka.Management.Dsl;
 using Ceen.Httpd;
 
-namespace Shop.Application;
+namespace PaxosStore.MultiNode.Tests.Discovery;
 
 /// <summary>
 /// Serves Akka.Management's routes and starts Cluster Bootstrap. Bootstrap's <c>autoStart</c> does the same, but it
