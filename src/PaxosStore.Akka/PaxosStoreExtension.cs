@@ -19,7 +19,7 @@ public sealed class PaxosStoreExtension : IExtension
     /// <summary>The name of the <c>Meter</c> that measures the session, the leases and downing.</summary>
     public const string MeterName = "PaxosStore.Akka";
 
-    private readonly string _keyPrefix;
+    private readonly KeyLayout _layout;
     private readonly string _persistencePrefix;
     private readonly ConcurrentDictionary<string, StreamRegistry> _streams = new();
 
@@ -36,14 +36,13 @@ public sealed class PaxosStoreExtension : IExtension
             DowningSettings.ThrowIfDefeated(system.Settings);
         }
 
-        _keyPrefix = config.GetString("key-prefix");
+        _layout = new KeyLayout(config.GetString("key-prefix"));
         (Client, var ownClient) = ResolveClient(system, config);
         Status = new NodeStatus(system.Name);
         Work = new LeasedWork(system);
-        var keys = new SessionKeys(system, ClusterPrefix(system.Name), $"{_keyPrefix}leases/");
+        var keys = new SessionKeys(system, ClusterPrefix(system.Name), _layout.Leases);
         Sessions = new NodeSessions(system, new SessionContext(Client, keys, Status), ownClient);
-        var application = StreamKeys.Escape(config.GetOptional("persistence.application-name") ?? system.Name);
-        _persistencePrefix = $"{_keyPrefix}persistence/{application}/";
+        _persistencePrefix = _layout.Application(config.GetOptional("persistence.application-name") ?? system.Name);
         var props = Props.Create<FacadeActor>(Client, new FacadeSettings(system.Settings.Config));
         Facade = system.SystemActorOf(props.WithDeploy(Deploy.Local), "paxos-store");
     }
@@ -100,9 +99,9 @@ public sealed class PaxosStoreExtension : IExtension
             prefix
         ));
 
-    internal string ClusterPrefix(string name) => $"{_keyPrefix}clusters/{name}/";
+    internal string ClusterPrefix(string name) => _layout.Cluster(name);
 
-    internal string ServicePrefix(string name) => $"{_keyPrefix}services/{Uri.EscapeDataString(name)}/";
+    internal string ServicePrefix(string name) => _layout.Service(name);
 
     private static (IPaxosStoreClient Client, IDisposable? Owned) ResolveClient(ActorSystem system, Config config)
     {

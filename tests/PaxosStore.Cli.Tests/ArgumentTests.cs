@@ -14,6 +14,7 @@ public sealed class ArgumentTests
             "watch",
             "history",
             "lock",
+            "akka",
             "doctor",
             "user add",
             "role grant-permission",

@@ -32,6 +32,7 @@ public class ProjectBorderTests
     [InlineData("Api(.Etcd|.Consul|.ZooKeeper)?", "Api..+", "only hosts compose the protocols")]
     [InlineData("Embedded|TestKit", "Api.Consul|Api.ZooKeeper|Dashboard|S3|Sql", "applications would have to ship it")]
     [InlineData("Cli", "Api.*", "paxosctl contains no web server")]
+    [InlineData("Cli", "Akka", "paxosctl compiles only the formats of that package")]
     [InlineData("(Consensus|Kv).Tests", "Api.*|Client", "a test of the core must build quickly")]
     [InlineData(".*", ".*Tests", "shared helpers belong in Testing")]
     public void A_project_does_not_build(string projects, string forbidden, string reason)
@@ -119,6 +120,14 @@ public class ProjectBorderTests
         Assert.Equal(
             [
                 ("Cli", "Admin/EntryWire.cs"),
+                ("Cli", "Downing/Answer.cs"),
+                ("Cli", "Downing/DowningJson.cs"),
+                ("Cli", "Downing/Roster.cs"),
+                ("Cli", "KeyLayout.cs"),
+                ("Cli", "Persistence/Head.cs"),
+                ("Cli", "Persistence/StreamKeys.cs"),
+                ("Cli", "Persistence/StreamValue.cs"),
+                ("Cli", "Sessions/LeaseKey.cs"),
                 ("Client", "Dialer.cs"),
                 ("Client", "OfflineChain.cs"),
                 ("Client", "Tls/*.cs"),

@@ -78,6 +78,6 @@ internal sealed record Roster
 /// <param name="DecidedBy">The node that recorded it.</param>
 internal sealed record Exclusion(ImmutableArray<string> Nodes, string Reason, string DecidedBy)
 {
-    /// <summary>The wall clock of that node, which <see cref="RosterStore"/> adds.</summary>
+    /// <summary>The wall clock of that node, which is added with the write.</summary>
     public DateTimeOffset? At { get; init; }
 }

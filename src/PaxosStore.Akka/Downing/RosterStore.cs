@@ -1,7 +1,3 @@
-using System.Text.Json;
-using System.Text.Json.Serialization;
-using System.Text.Json.Serialization.Metadata;
-using PaxosStore.AkkaNet.Sessions;
 using PaxosStore.Client;
 
 namespace PaxosStore.AkkaNet.Downing;
@@ -9,10 +5,10 @@ namespace PaxosStore.AkkaNet.Downing;
 /// <summary>Keeps the roster of one cluster and the answers to its roll call as JSON under a prefix.</summary>
 internal sealed class RosterStore(IPaxosStoreClient client, string prefix)
 {
-    private readonly string _answerPrefix = $"{prefix}answers/";
-    private readonly string _sessionPrefix = prefix + SessionKeys.Folder;
+    private readonly string _answerPrefix = prefix + KeyLayout.AnswerFolder;
+    private readonly string _sessionPrefix = prefix + KeyLayout.SessionFolder;
 
-    public string Key { get; } = $"{prefix}roster";
+    public string Key { get; } = prefix + KeyLayout.RosterKey;
 
     /// <summary>
     /// The keys that must be gone before the first node of a cluster is admitted. A node that downs itself gives up its
@@ -43,8 +39,10 @@ internal sealed class RosterStore(IPaxosStoreClient client, string prefix)
 
         // The condition compares the value and not the revision. After a restore, a different roster could have the
         // same revision, and a decision based on the old roster would overwrite it.
-        var answers = (withAnswers ? ranges[2].Entries : []).Select(entry => Parse(entry, DowningJson.Default.Answer));
-        var roster = Parse(stored, DowningJson.Default.Roster);
+        var answers = (withAnswers ? ranges[2].Entries : []).Select(entry =>
+            DowningJson.Parse(entry, DowningJson.Default.Answer)
+        );
+        var roster = DowningJson.Parse(stored, DowningJson.Default.Roster);
         var isVoter = roster.Caller is not null && await IsVoterAsync(cancellationToken).ConfigureAwait(false);
         var reading = new Reading(now, roster, [.. answers], sessions) { IsVoter = isVoter };
         return (reading, Condition.Value(Key, stored.Value));
@@ -110,20 +108,4 @@ internal sealed class RosterStore(IPaxosStoreClient client, string prefix)
     private async Task<bool> IsVoterAsync(CancellationToken cancellationToken) =>
         client is PaxosStoreClient { IsEmbedded: true } member
         && (await member.Maintenance.GetStatusAsync(cancellationToken).ConfigureAwait(false)).IsVoting;
-
-    private static T Parse<T>(Entry entry, JsonTypeInfo<T> type)
-    {
-        try
-        {
-            return entry.Value.ReadJson(type) ?? throw new JsonException("It is null.");
-        }
-        catch (JsonException e)
-        {
-            throw new InvalidDataException($"The downing provider did not write the key {entry.Key}. Delete it.", e);
-        }
-    }
 }
-
-[JsonSerializable(typeof(Roster))]
-[JsonSerializable(typeof(Answer))]
-internal sealed partial class DowningJson : JsonSerializerContext;

@@ -100,8 +100,8 @@ internal sealed class EventLog(StreamSession session, CancellationToken cancella
         // because a full store refuses every put, and must still delete the writes before it.
         if (next is [var entry] && StreamKeys.ParseWrite(entry) is var write && write.First <= to)
         {
-            var rest = StreamCodec.Split(entry)[(int)(to - write.First + 1)..];
-            Operation[] replace = [Operation.Delete(entry.Key), Put(write.Last, rest.Count, StreamCodec.Join(rest))];
+            var rest = StreamValue.Split(entry)[(int)(to - write.First + 1)..];
+            Operation[] replace = [Operation.Delete(entry.Key), Put(write.Last, rest.Count, StreamValue.Join(rest))];
 
             // The new key has a new revision. Without the old one, an index that is built later would put the rest
             // behind events that it has caused.
@@ -150,7 +150,7 @@ internal sealed class EventLog(StreamSession session, CancellationToken cancella
         return read.Entries.SelectMany(entry =>
         {
             var first = StreamKeys.ParseWrite(entry).First;
-            return StreamCodec.Split(entry).Select((item, index) => new StoredEvent(first + index, item));
+            return StreamValue.Split(entry).Select((item, index) => new StoredEvent(first + index, item));
         });
     }
 

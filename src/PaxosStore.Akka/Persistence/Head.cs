@@ -4,7 +4,7 @@ namespace PaxosStore.AkkaNet.Persistence;
 
 /// <summary>The value that every change of a stream is conditional on. It outlives the stream's events.</summary>
 /// <param name="SequenceNr">The highest sequence number of any event that was stored.</param>
-/// <param name="WriterId">The <see cref="Writer"/> that last stored events or a snapshot.</param>
+/// <param name="WriterId">The writer that last stored events or a snapshot.</param>
 /// <param name="Version">The number of transactions that have stored events or a snapshot.</param>
 internal readonly record struct Head(long SequenceNr, Guid WriterId, long Version)
 {

@@ -12,7 +12,7 @@ internal sealed class PendingWrite
         Count = write.Size;
         try
         {
-            Value = StreamCodec.Join(((IEnumerable<IPersistentRepresentation>)write.Payload).Select(codec.EncodeEvent));
+            Value = StreamValue.Join(((IEnumerable<IPersistentRepresentation>)write.Payload).Select(codec.EncodeEvent));
         }
         catch (Exception e)
         {

@@ -45,7 +45,7 @@ internal sealed class LeaseContender(LeaseSettings settings, ActorSystem system)
 
     private bool IsSingleton => Holder is { IsSingletonManager: true };
 
-    private bool IsShard => settings.LeaseName.StartsWith($"{system.Name}-shard-", StringComparison.Ordinal);
+    private bool IsShard => settings.LeaseName.StartsWith(LeaseKey.ShardPrefix(system.Name), StringComparison.Ordinal);
 
     public Task<bool> Acquire(Action<Exception>? onLost) => Enqueue(AcquireAsync, onLost);
 

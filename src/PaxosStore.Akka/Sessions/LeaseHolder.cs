@@ -24,13 +24,13 @@ internal sealed class LeaseHolder
     /// Tells apart the work that has one <see cref="LeaseName"/>. That name omits the role, and it is the same for the
     /// shard <c>b-1</c> of the type <c>a</c> and the shard <c>1</c> of the type <c>a-b</c>.
     /// </summary>
-    public string Scope => Uri.EscapeDataString(_props.Role) + (IsSingletonManager ? "" : $"/{Path.Parent.Name}");
+    public string Scope => LeaseKey.ScopeOf(_props.Role, IsSingletonManager ? null : Path.Parent.Name);
 
     /// <summary>The name that Akka gives to its lease.</summary>
     private string LeaseName =>
         IsSingletonManager
-            ? $"{Path.Address.System}-singleton-{Path}"
-            : $"{Path.Address.System}-shard-{Uri.UnescapeDataString($"{Path.Parent.Name}-{Path.Name}")}";
+            ? LeaseKey.SingletonPrefix(Path.Address.System) + Path
+            : LeaseKey.ShardPrefix(Path.Address.System) + Uri.UnescapeDataString($"{Path.Parent.Name}-{Path.Name}");
 
     /// <summary>Returns the actor that runs on this thread, if it is the manager or shard of the given lease.</summary>
     public static LeaseHolder? FindCurrent(string leaseName) =>

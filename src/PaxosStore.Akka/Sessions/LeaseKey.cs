@@ -4,7 +4,7 @@ namespace PaxosStore.AkkaNet.Sessions;
 
 /// <summary>
 /// The key of a lease, which is the name that Akka gives to it. Different work can have the same name, such as the
-/// singletons <c>cleanup</c> of two roles. So the value ends with the holder's <see cref="LeaseHolder.Scope"/>, and
+/// singletons <c>cleanup</c> of two roles. So the value ends with the holder's <see cref="ScopeOf">scope</see>, and
 /// whoever finds the name taken by another scope uses the key <c>NAME#SCOPE</c>.
 /// </summary>
 /// <remarks>
@@ -20,6 +20,37 @@ internal sealed record LeaseKey(string Name, string? Scope)
     private string OwnKey => $"{Name}#{Scope}";
 
     public static string OwnerOf(Entry entry) => entry.Value.ToString().Split(' ')[0];
+
+    /// <summary>Returns how Akka begins the name of a singleton's lease. The path of its manager follows.</summary>
+    public static string SingletonPrefix(string system) => $"{system}-singleton-";
+
+    /// <summary>Returns how Akka begins the name of a shard's lease. Its type, a hyphen and its ID follow.</summary>
+    public static string ShardPrefix(string system) => $"{system}-shard-";
+
+    /// <param name="role">The role, or an empty text.</param>
+    /// <param name="region">The actor name of a shard's region; null for a singleton.</param>
+    public static string ScopeOf(string role, string? region) =>
+        Uri.EscapeDataString(role) + (region is null ? "" : $"/{region}");
+
+    /// <summary>Returns what holds a lease; null unless that is a singleton or a shard of the given system.</summary>
+    public static HeldWork? Parse(string leasePrefix, string system, Entry entry)
+    {
+        var scope = entry.Value.ToString().Split(ScopeMark, 2) is [_, var text] ? text : "";
+        var name = entry.Key.ToString()[leasePrefix.Length..];
+        var parts = Array.ConvertAll(scope.Split('/', 2), Uri.UnescapeDataString);
+        if (name.StartsWith(ShardPrefix(system), StringComparison.Ordinal))
+        {
+            // Without a scope, a hyphen in the shard's ID would pass for a part of the type.
+            var shard = name[ShardPrefix(system).Length..];
+            var type = parts is [_, var region] ? region : shard[..Math.Max(0, shard.LastIndexOf('-'))];
+            return new HeldWork(IsShard: true, type, parts[0]);
+        }
+
+        var root = $"{SingletonPrefix(system)}akka://{system}";
+        return name.StartsWith(root, StringComparison.Ordinal)
+            ? new HeldWork(IsShard: false, name[root.Length..].Split('#')[0], parts[0])
+            : null;
+    }
 
     public string NewValue(string owner) => $"{owner} {Guid.NewGuid():N}{(Scope is null ? "" : ScopeMark + Scope)}";
 
@@ -53,3 +84,9 @@ internal sealed record LeaseKey(string Name, string? Scope)
             || value.EndsWith(ScopeMark + Scope, StringComparison.Ordinal);
     }
 }
+
+/// <summary>The work that a lease protects.</summary>
+/// <param name="IsShard">Whether it is a shard, or else a singleton.</param>
+/// <param name="Name">The shard's type, or the path of the singleton's manager.</param>
+/// <param name="Role">Its role, or an empty text.</param>
+internal sealed record HeldWork(bool IsShard, string Name, string Role);

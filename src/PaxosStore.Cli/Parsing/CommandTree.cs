@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.CommandLine.Help;
 using System.CommandLine.Parsing;
 using System.Reflection;
+using PaxosStore.Cli.AkkaState;
 using PaxosStore.Cli.Commands;
 using PaxosStore.Cli.Doctor;
 using PaxosStore.Cli.History;
@@ -57,6 +58,7 @@ internal static class CommandTree
                     ChangeCommands.CreateWatch(),
                     LockCommand.Create(),
                     LeaseCommands.Create(),
+                    AkkaCommand.Create(),
                 ]
             ),
             (

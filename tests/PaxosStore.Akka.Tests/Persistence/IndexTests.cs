@@ -338,8 +338,8 @@ public sealed class IndexTests : QueryTestKit
         var entry = await Store.ListAsync(keys.Writes()).FirstOrDefaultAsync();
         if (entry is not null && StreamKeys.ParseWrite(entry) is var write && write.First <= to)
         {
-            var rest = StreamCodec.Split(entry)[(int)(to - write.First + 1)..];
-            var value = StreamCodec.Join(rest);
+            var rest = StreamValue.Split(entry)[(int)(to - write.First + 1)..];
+            var value = StreamValue.Join(rest);
             var put = Operation.Put(keys.Write(write.Last, rest.Count, value.Length), value);
             await Store.CommitAsync(Transaction.Of(Operation.Delete(entry.Key), put));
         }

@@ -37,7 +37,11 @@ public sealed class BootstrapTests(ITestOutputHelper output) : ApplicationSpec(o
         {
             await Task.WhenAll(hosts.Select(host => Task.Run(() => host.StartAsync())));
 
-            await Poll.UntilAsync("both nodes are in one cluster", () => hosts.All(host => CountUp(host) == 2), MaxWait);
+            await Poll.UntilAsync(
+                "both nodes are in one cluster",
+                () => hosts.All(host => CountUp(host) == 2),
+                MaxWait
+            );
         }
         finally
         {

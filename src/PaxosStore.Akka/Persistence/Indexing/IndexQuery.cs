@@ -142,7 +142,7 @@ internal sealed class IndexQuery(Indexer indexer, IndexFollower? follower, strin
                 {
                     if (
                         writes.TryGetValue((entry.Write.PersistenceId, entry.Write.Last), out var items)
-                        && StreamCodec.TimestampOf(items[^1]) == entry.Stamp
+                        && StreamValue.TimestampOf(items[^1]) == entry.Stamp
                     )
                     {
                         events.AddRange(EventsOf(entry, items, after));
@@ -164,7 +164,7 @@ internal sealed class IndexQuery(Indexer indexer, IndexFollower? follower, strin
         for (var i = 0; i < items.Count; i++)
         {
             var beforeLast = items.Count - 1 - i;
-            if (entry.Offset - beforeLast > after && (tag is null || StreamCodec.TagsOf(items[i]).Contains(tag)))
+            if (entry.Offset - beforeLast > after && (tag is null || StreamValue.TagsOf(items[i]).Contains(tag)))
             {
                 var stored = new StoredEvent(entry.Write.Last - beforeLast, items[i]);
                 yield return new IndexedEvent(entry.Offset - beforeLast, entry.Write.PersistenceId, stored);

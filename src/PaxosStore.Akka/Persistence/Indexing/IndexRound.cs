@@ -94,7 +94,7 @@ internal sealed class IndexRound
         {
             if (events.TryGetValue((write.PersistenceId, write.Last), out var items))
             {
-                var stamp = StreamCodec.TimestampOf(items[^1]);
+                var stamp = StreamValue.TimestampOf(items[^1]);
                 var reverse = reverses.GetValueOrDefault(_index.Keys.Reverse(write, stamp));
                 if (reverse is null || reverse.Offset > Cursor.End)
                 {
@@ -117,7 +117,7 @@ internal sealed class IndexRound
             if (reverse is null)
             {
                 cursor = cursor with { Assigned = cursor.Assigned + items.Count };
-                var tagNames = items.SelectMany(StreamCodec.TagsOf).Distinct().Select(IndexKeys.NameOf);
+                var tagNames = items.SelectMany(StreamValue.TagsOf).Distinct().Select(IndexKeys.NameOf);
                 reverse = new ReverseEntry(cursor.Assigned, [.. tagNames]);
                 steps.Add(new Step(Operation.Put(_index.Keys.Reverse(write, stamp), reverse.ToBytes()), cursor));
             }

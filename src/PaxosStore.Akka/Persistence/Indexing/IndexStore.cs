@@ -30,7 +30,7 @@ internal sealed class IndexStore(IPaxosStoreClient client, string journalPrefix)
         {
             foreach (var entry in result.Entries)
             {
-                events[(run.PersistenceId, StreamKeys.ParseWrite(entry).Last)] = StreamCodec.Split(entry);
+                events[(run.PersistenceId, StreamKeys.ParseWrite(entry).Last)] = StreamValue.Split(entry);
             }
         }
 
