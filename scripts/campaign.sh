@@ -27,7 +27,7 @@ main() {
     *" --help "* | *" -h "*) ;;
     " sim "*) build PaxosStore.Simulator ;;
     " blackbox "*) publish; isolated dotnet "$program" campaign "$@" ;;
-    " akka "*) isolated dotnet "$program" campaign "$@" ;;
+    " akka "* | " formation "*) isolated dotnet "$program" campaign "$@" ;;
     " broken "*) publish --managed; isolated dotnet "$program" campaign "$@" ;;
     " nightly "*) build PaxosStore.Simulator; publish; isolated dotnet "$program" campaign "$@" ;;
   esac

@@ -9,6 +9,11 @@ namespace PaxosStore.Testing.Application;
 /// <summary>Turns each call of the harness into one message to a facade actor, on this node or on another.</summary>
 internal sealed class Driver(ActorSystem system, bool hasRoster)
 {
+    public static string NameOf(UniqueAddress node) => $"{node.Address.Host}:{node.Address.Port}#{node.Uid}";
+
+    public string[] NameSelfIfUp() =>
+        Cluster.Get(system).SelfMember is { Status: MemberStatus.Up } self ? [NameOf(self.UniqueAddress)] : [];
+
     public int CountReachable()
     {
         var state = Cluster.Get(system).State;
@@ -27,7 +32,7 @@ internal sealed class Driver(ActorSystem system, bool hasRoster)
             return [];
         }
 
-        var nodes = state.Members.Select(node => $"{node.Address.Host}:{node.Address.Port}#{node.UniqueAddress.Uid}");
+        var nodes = state.Members.Select(node => NameOf(node.UniqueAddress));
         if (!hasRoster)
         {
             return [.. nodes];

@@ -1,4 +1,5 @@
 using System.Globalization;
+using Akka.Actor;
 using Akka.Cluster.Hosting;
 using Akka.Hosting;
 using Akka.Remote.Hosting;
@@ -70,12 +71,22 @@ internal sealed class Flags(string[] arguments)
 
     public void Configure(AkkaConfigurationBuilder akka)
     {
-        var seeds = _values["app-seeds"]!.Split(',').Select(seed => $"akka.tcp://{SystemName}@{seed}");
+        var seeds = (_values["app-seeds"]?.Split(',') ?? []).Select(seed => $"akka.tcp://{SystemName}@{seed}");
         akka.ConfigureLoggers(loggers => loggers.ClearLoggers().AddLoggerFactory())
             .AddHocon(SlowStart, HoconAddMode.Prepend)
             .WithRemoting(Host, Port("app-akka-port"), Host, Port("app-public-port"))
             .WithClustering(new ClusterOptions { SeedNodes = [.. seeds] })
             .WithPaxosStore(Store);
+        if (!seeds.Any())
+        {
+            akka.WithPaxosClustering().WithActors((system, _) => system.ActorOf(Props.Create<Witness>()));
+        }
+
+        if (_values.GetValue<bool>("app-diaries"))
+        {
+            Diary.AddTo(akka);
+        }
+
         if (!UsesResolver)
         {
             var hasTime = double.TryParse(_values["app-failover"], CultureInfo.InvariantCulture, out var seconds);

@@ -43,6 +43,9 @@ static async Task<bool> RunUntilDownedAsync(Flags flags)
     app.MapPost(FacadeProtocol.CallPath, driver.AskAsync);
     app.MapGet(FacadeProtocol.NodesPath, driver.ListSettledNodesAsync);
     app.MapGet(FacadeProtocol.ReachablePath, driver.CountReachable);
+    app.MapGet(FacadeProtocol.SelfPath, driver.NameSelfIfUp);
+    app.MapPost(FacadeProtocol.DiaryPath, (DiaryCall call) => Diary.AppendAsync(system, call));
+    app.MapGet($"{FacadeProtocol.DiaryPath}/{{id}}", (string id) => Diary.ReadAsync(system, id));
     await app.StartAsync();
     Console.WriteLine("ready to serve client requests");
 

@@ -61,13 +61,13 @@ internal sealed record Workload(int Shards, bool HasLeases, bool Writes, bool Is
         }
     }
 
-    private sealed class OneEntityPerShard : IMessageExtractor
+    internal sealed class OneEntityPerShard : IMessageExtractor
     {
-        public string? EntityId(object message) => message as string;
+        public string? EntityId(object message) => (message as DiaryCall)?.Id ?? message as string;
 
         public object EntityMessage(object message) => message;
 
-        public string? ShardId(object message) => message as string;
+        public string? ShardId(object message) => EntityId(message);
 
         public string ShardId(string entityId, object? messageHint = null) => entityId;
     }

@@ -12,6 +12,12 @@ internal static class FacadeProtocol
     /// <summary>Returns the number of nodes that are up and reachable, without asking the store.</summary>
     public const string ReachablePath = "/reachable";
 
+    /// <summary>Returns an array with the node's own name while it is up, and else an empty one.</summary>
+    public const string SelfPath = "/self";
+
+    /// <summary>Takes a <see cref="DiaryCall"/>. With an entity's ID after a slash, it returns that one's events.</summary>
+    public const string DiaryPath = "/diaries";
+
     public const string DownedLine = "this node was downed, and starts again";
 
     public const string FencedLine = "the store has refused a write of a former owner";
@@ -57,3 +63,9 @@ internal sealed record FacadeAnswer(bool Succeeded = false, long Revision = 0)
     /// <summary>Gets whether the request may have changed the store although it has failed.</summary>
     public bool MayHaveHappened { get; init; }
 }
+
+/// <summary>Asks a persistent entity to store a text.</summary>
+internal sealed record DiaryCall(string Id, string Text);
+
+/// <summary>The text is the entity's event of this number. The entity runs on the host of this address.</summary>
+internal sealed record DiaryAnswer(long Number, string Host);

@@ -15,7 +15,7 @@ internal sealed record Deployment(int Nodes, bool IsEmbedded)
 }
 
 /// <summary>Nodes of <c>PaxosStore.Testing.Application</c> and their store, each on a host of its own.</summary>
-internal sealed class HostedCluster : IAsyncDisposable
+internal sealed partial class HostedCluster : IAsyncDisposable
 {
     private static readonly TimeSpan MaxWait = TimeSpan.FromMinutes(4);
     private static readonly TimeSpan MaxAnswerTime = TimeSpan.FromSeconds(2);
@@ -44,6 +44,9 @@ internal sealed class HostedCluster : IAsyncDisposable
 
     /// <summary>Gets the number of nodes that have stopped because they were downed.</summary>
     public int Downed => Nodes.Count(node => File.ReadLines(LogOf(node)).Contains(FacadeProtocol.DownedLine));
+
+    private string InitialCluster =>
+        $"--initial-cluster={string.Join(',', Members.Select(member => $"{member.Name}=http://{member.Address}:2380"))}";
 
     /// <param name="deployment">The nodes and the store.</param>
     /// <param name="usesResolver">Whether the nodes use Akka's defaults, or else <c>WithPaxosFailover()</c>.</param>
@@ -118,6 +121,17 @@ internal sealed class HostedCluster : IAsyncDisposable
 
     private static string ClientUrlOf(Host member) => $"http://{member.Address}:2379";
 
+    private static Uri UrlOf(Host node, string path) => new($"http://{node.Address}:8080{path}");
+
+    private static string[] ApplicationOn(Host host) =>
+        [
+            .. Target.Application.Command,
+            $"--app-host={host.Address}",
+            "--app-driver-port=8080",
+            "--app-akka-port=4053",
+            "--app-public-port=4053",
+        ];
+
     private static async Task<StatusResponse?> GetStatusAsync(Host member)
     {
         using var client = new MemberClient(member.Name, ClientUrlOf(member));
@@ -157,17 +171,13 @@ internal sealed class HostedCluster : IAsyncDisposable
                 $"--advertise-client-urls={ClientUrlOf(host)}",
                 $"--listen-peer-urls=http://{host.Address}:2380",
                 $"--initial-advertise-peer-urls=http://{host.Address}:2380",
-                $"--initial-cluster={string.Join(',', Members.Select(m => $"{m.Name}=http://{m.Address}:2380"))}",
+                InitialCluster,
             ]
             : [$"--app-store={string.Join(',', Members.Select(ClientUrlOf))}"];
         string[] program = Nodes.Contains(host)
             ?
             [
-                .. Target.Application.Command,
-                $"--app-host={host.Address}",
-                "--app-driver-port=8080",
-                "--app-akka-port=4053",
-                "--app-public-port=4053",
+                .. ApplicationOn(host),
                 $"--app-seeds={string.Join(',', seeds.Select(seed => $"{seed.Address}:4053"))}",
                 $"--app-failover={(_usesResolver ? "akka" : "default")}",
                 "--app-shards=2",
@@ -178,25 +188,25 @@ internal sealed class HostedCluster : IAsyncDisposable
 
     private Task WaitWholeAsync() =>
         Poll.UntilAsync(
-            "all members serve, and all nodes are in one Akka cluster",
-            async () =>
-            {
-                var views = await Task.WhenAll(
-                    Nodes.Select(node => AskAsync<string[]>(node, FacadeProtocol.NodesPath))
-                );
-                return views.All(view => view?.Length == Nodes.Count)
-                    && (await Task.WhenAll(Members.Select(GetStatusAsync))).All(status => status is not null);
-            },
+            "all members serve and vote, and all nodes are in one Akka cluster",
+            IsWholeAsync,
             MaxWait,
             () => $"the logs are in {Folder}",
             interval: TimeSpan.FromMilliseconds(500)
         );
 
+    private async Task<bool> IsWholeAsync()
+    {
+        var views = await Task.WhenAll(Nodes.Select(node => AskAsync<string[]>(node, FacadeProtocol.NodesPath)));
+        return views.All(view => view?.Length == Nodes.Count)
+            && (await Task.WhenAll(Members.Select(GetStatusAsync))).All(status => status is { IsLearner: false });
+    }
+
     private async Task<T?> AskAsync<T>(Host node, string path)
     {
         try
         {
-            return await _http.GetFromJsonAsync<T>(new Uri($"http://{node.Address}:8080{path}"));
+            return await _http.GetFromJsonAsync<T>(UrlOf(node, path));
         }
         catch (Exception e) when (e is HttpRequestException or OperationCanceledException)
         {

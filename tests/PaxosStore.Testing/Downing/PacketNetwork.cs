@@ -31,16 +31,28 @@ internal sealed class PacketNetwork : IAsyncDisposable
     }
 
     /// <summary>Drops all packets from each sender to its receiver for some time.</summary>
-    public static async Task LoseAsync(IReadOnlyList<(Host From, Host To)> links, TimeSpan duration)
+    public static Task LoseAsync(IReadOnlyList<(Host From, Host To)> links, TimeSpan duration) =>
+        LoseAsync(links, () => Task.Delay(duration));
+
+    /// <summary>Drops the packets while a step runs, or only those to one TCP port. Several losses may overlap.</summary>
+    public static async Task LoseAsync(
+        IReadOnlyList<(Host From, Host To)> links,
+        Func<Task> meanwhile,
+        int? port = null
+    )
     {
         var receivers = links.ToLookup(link => link.To, link => link.From.Address);
-        await RunAsync(
-            receivers.Select(senders => Filter(senders.Key, $"-A INPUT -s {string.Join(',', senders)} -j DROP"))
-        );
-        await Task.Delay(duration);
-        await RunAsync(receivers.Select(senders => Filter(senders.Key, "-F INPUT")));
+        var match = port is null ? "" : $"-p tcp --dport {port}";
+        await FilterAsync("-A");
+        await meanwhile();
+        await FilterAsync("-D");
 
-        static string Filter(Host host, string rule) => $"{string.Join(' ', host.Enter)} iptables -w {rule}";
+        Task FilterAsync(string action) =>
+            RunAsync(
+                from senders in receivers
+                let rule = $"INPUT -s {string.Join(',', senders)} {match} -j DROP"
+                select $"{string.Join(' ', senders.Key.Enter)} iptables -w {action} {rule}"
+            );
     }
 
     public async Task<Host> AddHostAsync(string name)

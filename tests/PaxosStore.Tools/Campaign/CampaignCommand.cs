@@ -28,6 +28,7 @@ internal static class CampaignCommand
         {
             Blackbox(),
             Akka(),
+            Formation(),
             Simulate(),
             Nightly(),
             Broken(),
@@ -87,6 +88,30 @@ internal static class CampaignCommand
             var options = ReadOptions(parsed) with { Time = parsed.GetValue(time), IsAkka = true };
             return await new BlackboxCampaign(options).RunAsync() ? 0 : 1;
         });
+        return command;
+    }
+
+    private static Command Formation()
+    {
+        var runs = Flags.Count("--runs", "The number of runs. One takes about 2 minutes.", 20);
+        var command = new Command(
+            "formation",
+            "Lets five identical Akka nodes form their cluster under faults. It needs root, and records no result."
+        )
+        {
+            Seed,
+            runs,
+            Keep,
+        };
+        command.SetAction(async parsed =>
+            await FormationCampaign.RunAsync(
+                parsed.GetValue(Seed) ?? 1,
+                parsed.GetValue(runs)!.Value,
+                parsed.GetValue(Keep)
+            )
+                ? 0
+                : 1
+        );
         return command;
     }
 
