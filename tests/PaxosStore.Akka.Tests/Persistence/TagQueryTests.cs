@@ -48,6 +48,9 @@ public sealed class TagQueryTests : QueryTestKit
         await WriteAsync("a", Red("first"));
         var notebook = await Notebook.OpenAsync(App, "b");
         await notebook.WriteBatchAsync(Enumerable.Range(1, count).Select(n => new object[] { Red($"{n}") }));
+
+        // The client indexes these writes in fewer requests than the test's link.
+        await AllAsync(QueriesOf(StartSystem(Plugins, Store)).CurrentAllEvents(Offset.FromEnd(1)));
         var events = Pull(Current(tag));
         Assert.Equal("first", (await NextAsync(events)).Event);
 

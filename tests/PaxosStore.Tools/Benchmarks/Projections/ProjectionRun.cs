@@ -162,16 +162,22 @@ internal sealed class ProjectionRun(Action<string, double> report)
     /// <summary>Persists each event of a message as a write of its own, and replies when all are stored.</summary>
     private sealed class Writer : ReceivePersistentActor
     {
+        private IActorRef _client = ActorRefs.Nobody;
+
         public Writer(string id)
         {
             PersistenceId = id;
             Command<object[]>(events =>
             {
+                _client = Sender;
                 Array.ForEach(events, item => PersistAsync(item, _ => { }));
                 DeferAsync(Sender, sender => sender.Tell(true));
             });
         }
 
         public override string PersistenceId { get; }
+
+        protected override void OnPersistFailure(Exception cause, object @event, long sequenceNr) =>
+            _client.Tell(new Status.Failure(cause));
     }
 }
