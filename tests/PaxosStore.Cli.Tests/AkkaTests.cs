@@ -8,7 +8,7 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Cli.Tests;
 
 /// <summary>Tests <c>paxosctl akka</c> on written keys. The Akka package's <c>OperatorTests</c> run real nodes.</summary>
-public sealed class AkkaTests : IAsyncLifetime
+public sealed class AkkaTests : IAsyncLifetime, IDisposable
 {
     private const string RecordedId = "orders/é 1%";
     private const string Shop = "akka/clusters/shop/";
@@ -22,11 +22,9 @@ public sealed class AkkaTests : IAsyncLifetime
         _store = new PaxosStoreClient(_api.Endpoint);
     }
 
-    public async Task DisposeAsync()
-    {
-        _store.Dispose();
-        await _api.DisposeAsync();
-    }
+    public async Task DisposeAsync() => await _api.DisposeAsync();
+
+    public void Dispose() => _store.Dispose();
 
     [Fact]
     public async Task It_shows_the_state_of_each_node_its_work_and_the_last_downing()

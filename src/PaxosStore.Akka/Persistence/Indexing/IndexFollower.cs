@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Diagnostics.CodeAnalysis;
 using System.Threading.Channels;
 using PaxosStore.Client;
 
@@ -8,6 +9,7 @@ namespace PaxosStore.AkkaNet.Persistence.Indexing;
 /// Keeps the index up to date while a live query runs, and wakes the queries. They share one watch, and are told only
 /// that there is news, so a slow one neither holds up the others nor piles up events.
 /// </summary>
+[SuppressMessage("Design", "CA1001", Justification = "The token of a run owns no timer.")]
 internal sealed class IndexFollower(Indexer indexer)
 {
     // Under load, each event would get a round of its own, which costs the store more than the event's write. An event
