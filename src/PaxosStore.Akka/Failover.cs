@@ -6,8 +6,8 @@ namespace PaxosStore.AkkaNet;
 
 /// <summary>Derives all settings of a takeover from one time: how long a node may be silent.</summary>
 /// <remarks>
-/// Akka's failure detector and the retries of its shard regions keep their defaults. Shorter ones make Akka warn of each
-/// small delay, and the default detector already reports a dead node before the shortest session ends.
+/// Akka's failure detector and the retries of its shard regions keep their defaults. Shorter ones make Akka warn of
+/// each small delay, and the default detector already reports a dead node before the shortest session ends.
 /// </remarks>
 internal static class Failover
 {

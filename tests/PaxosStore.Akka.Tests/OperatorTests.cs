@@ -7,7 +7,9 @@ using AkkaCluster = Akka.Cluster.Cluster;
 
 namespace PaxosStore.AkkaNet.Tests;
 
-/// <summary>Runs <c>paxosctl akka</c> on what a real node has stored, because Akka chooses the names of the leases.</summary>
+/// <summary>
+/// Runs <c>paxosctl akka</c> on what a real node has stored, because Akka chooses the names of the leases.
+/// </summary>
 [Trait("Suite", "Long")]
 public sealed class OperatorTests : WorkTestKit
 {

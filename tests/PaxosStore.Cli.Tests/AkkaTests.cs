@@ -7,7 +7,9 @@ using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Cli.Tests;
 
-/// <summary>Tests <c>paxosctl akka</c> on written keys. The Akka package's <c>OperatorTests</c> run real nodes.</summary>
+/// <summary>
+/// Tests <c>paxosctl akka</c> on written keys. The Akka package's <c>OperatorTests</c> run real nodes.
+/// </summary>
 public sealed class AkkaTests : IAsyncLifetime, IDisposable
 {
     private const string RecordedId = "orders/é 1%";

@@ -36,7 +36,8 @@ internal static class Pauses
         }
     }
 
-    // This takes two seconds, and longer while the thread pool works off what has piled up. So does the stop of an actor.
+    // This takes two seconds, and longer while the thread pool works off what has piled up. So does the stop of an
+    // actor.
     private static async Task WakeAsync()
     {
         for (var turn = 0; turn < 10; turn++)

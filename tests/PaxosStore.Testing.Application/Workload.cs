@@ -9,7 +9,9 @@ namespace PaxosStore.Testing.Application;
 /// <param name="Shards">The number of shards.</param>
 /// <param name="HasLeases">Whether they run under leases.</param>
 /// <param name="Writes">Whether they write. The last checks of a black-box run need a store at rest.</param>
-/// <param name="IsCareless">Whether they write on after a loss, and each kind of <see cref="PlainWorker"/> runs too.</param>
+/// <param name="IsCareless">
+/// Whether they write on after a loss, and each kind of <see cref="PlainWorker"/> runs too.
+/// </param>
 internal sealed record Workload(int Shards, bool HasLeases, bool Writes, bool IsCareless)
 {
     /// <summary>Gets the time between two requests of one owner. All together send at most 100 a second.</summary>

@@ -15,7 +15,9 @@ internal static class FacadeProtocol
     /// <summary>Returns an array with the node's own name while it is up, and else an empty one.</summary>
     public const string SelfPath = "/self";
 
-    /// <summary>Takes a <see cref="DiaryCall"/>. With an entity's ID after a slash, it returns that one's events.</summary>
+    /// <summary>
+    /// Takes a <see cref="DiaryCall"/>. With an entity's ID after a slash, it returns that one's events.
+    /// </summary>
     public const string DiaryPath = "/diaries";
 
     public const string DownedLine = "this node was downed, and starts again";

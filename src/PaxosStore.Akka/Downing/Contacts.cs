@@ -20,9 +20,9 @@ internal sealed class Contacts(string self, DowningSettings settings)
 
     /// <summary>Takes the state of the Akka cluster, and returns the members to probe.</summary>
     /// <remarks>
-    /// Akka's nodes check the heartbeats of nine others, and know about the rest only from gossip. If one node of twelve
-    /// loses two links, gossip calls both of their other ends unreachable. Nodes that repeated this would report many
-    /// broken links, and the roll call would down healthy nodes. So a node probes such a member itself.
+    /// Akka's nodes check the heartbeats of nine others, and know about the rest only from gossip. If one node of
+    /// twelve loses two links, gossip calls both of their other ends unreachable. Nodes that repeated this would report
+    /// many broken links, and the roll call would down healthy nodes. So a node probes such a member itself.
     /// </remarks>
     public string[] Update(TimeSpan now, IReadOnlyDictionary<string, Contact> members, IReadOnlyList<string> survivors)
     {

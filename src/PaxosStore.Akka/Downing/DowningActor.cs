@@ -227,7 +227,7 @@ internal sealed class DowningActor : ReceiveActor, IWithTimers
             _hasReportedWait = true;
             _log.Warning(
                 "This node has not joined the recorded nodes [{0}] yet, and starts no second cluster while they may be "
-                    + "alive. Check that it can reach them, and they it. If they are another application, give each its "
+                    + "alive. Check the network in both directions. If they are another application, give each its "
                     + "own akka.paxos-store.key-prefix.",
                 string.Join(", ", plan.Awaited)
             );

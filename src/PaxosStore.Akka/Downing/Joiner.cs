@@ -72,7 +72,8 @@ internal sealed class Joiner(string self)
         };
     }
 
-    // A member that this store does not know may belong to another deployment, which has got the address of a dead node.
+    // A member that this store does not know may belong to another deployment, which has got the address of a dead
+    // node.
     private static bool IsContact(ProbeReply? reply, Reading reading) =>
         reply is { IsMember: true, Node: var node }
         && (reading.Sessions.ContainsKey(node) || reading.Roster.Survivors.Contains(node));

@@ -4,11 +4,13 @@ namespace PaxosStore.AkkaNet.Downing;
 /// One node's part in downing, without clock or I/O. The downing actor and the simulation call <see cref="Step"/>
 /// regularly and after each read of the store, and carry out the result. There are two ways to exclude a node:
 /// <list type="bullet">
-/// <item><b>With evidence</b>, at once: it is unreachable and the store has let its session expire, or it has left.</item>
 /// <item>
-/// <b>Without</b>, after <c>stable-after</c>: a node opens a roll call and becomes its caller. The others answer through
-/// the store with the nodes that they reach, and the caller records the survivors in the roster. A new node enters the
-/// roster by a roll call too.
+/// <b>With evidence</b>, at once: it is unreachable and the store has let its session expire, or it has left.
+/// </item>
+/// <item>
+/// <b>Without</b>, after <c>stable-after</c>: a node opens a roll call and becomes its caller. The others answer
+/// through the store with the nodes that they reach, and the caller records the survivors in the roster. A new node
+/// enters the roster by a roll call too.
 /// </item>
 /// </list>
 /// </summary>

@@ -10,7 +10,9 @@ namespace PaxosStore.AkkaNet.Downing;
 /// </summary>
 internal sealed class RegionRetries(LeasedWork work)
 {
-    /// <summary>The message of that interval's timer, or null in an application without Akka.Cluster.Sharding.</summary>
+    /// <summary>
+    /// The message of that interval's timer, or null in an application without Akka.Cluster.Sharding.
+    /// </summary>
     public static readonly object? Message = Type.GetType(
             "Akka.Cluster.Sharding.ShardRegion+Retry, Akka.Cluster.Sharding"
         )

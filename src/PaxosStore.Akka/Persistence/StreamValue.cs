@@ -3,7 +3,9 @@ using PaxosStore.Client;
 
 namespace PaxosStore.AkkaNet.Persistence;
 
-/// <summary>The format of the values that hold events and snapshots. It needs none of the application's types.</summary>
+/// <summary>
+/// The format of the values that hold events and snapshots. It needs none of the application's types.
+/// </summary>
 /// <remarks>
 /// A value is a format byte and a list of items, each after its length: the events of a write, or one snapshot. So the
 /// journal can skip or delete some events of a write without deserializing them.
@@ -127,7 +129,9 @@ internal static class StreamValue
         new(reader.ReadInt32(), reader.ReadString(), ReadBytes(reader));
 }
 
-/// <summary>An event with its metadata. The timestamp is in ticks of UTC, and the manifest is an event adapter's.</summary>
+/// <summary>
+/// An event with its metadata. The timestamp is in ticks of UTC, and the manifest is an event adapter's.
+/// </summary>
 internal readonly record struct EventItem(
     long Timestamp,
     string WriterGuid,

@@ -126,7 +126,8 @@ internal sealed class LeaseContender(LeaseSettings settings, ActorSystem system)
         }
 
         // The manager releases the lease when a hand-over begins, and then queues its stop message behind the
-        // singleton's mailbox. Without a margin, the successor of a downed node would start while the singleton works on.
+        // singleton's mailbox. Without a margin, the successor of a downed node would start while the singleton works
+        // on.
         if (Holder is { IsSingletonManager: true } manager)
         {
             var stopped = Task.WhenAll(manager.FindWorkers().Select(singleton => singleton.WatchAsync()));

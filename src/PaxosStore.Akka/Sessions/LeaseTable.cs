@@ -22,8 +22,8 @@ internal sealed class LeaseTable(SessionContext context, StoreLease session)
     public int Count => _attempts.Values.Count(attempt => attempt.IsHeld);
 
     /// <summary>
-    /// Creates a lease's key, and returns its owner. The claim is null if that is another holder, even one with the same
-    /// name.
+    /// Creates a lease's key, and returns its owner. The claim is null if that is another holder, even one with the
+    /// same name.
     /// </summary>
     public async Task<(LeaseClaim? Claim, string Owner)> TryClaimAsync(
         LeaseSettings settings,

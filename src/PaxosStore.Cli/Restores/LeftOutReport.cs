@@ -7,7 +7,9 @@ namespace PaxosStore.Cli.Restores;
 /// <summary>Shows what a restore or a revert leaves out.</summary>
 internal static class LeftOutReport
 {
-    /// <summary>Prints one line for each reason, such as <c>left out: 3 keys whose time to live has passed</c>.</summary>
+    /// <summary>
+    /// Prints one line for each reason, such as <c>left out: 3 keys whose time to live has passed</c>.
+    /// </summary>
     internal static void Show(CommandContext context, string label, LeftOut leftOut, string noun)
     {
         foreach (var (reason, count) in leftOut.Counts)

@@ -60,9 +60,9 @@ internal static class OnlineRestoreCommand
             "The members stay, and serve the present data until the backup has reached them and passed its checks. "
                 + "Then they replace the data of all APIs in one step, and all connections close, as in a restart. "
                 + "Leases, sessions and locks stay with their holders. A key that expires comes back with the time "
-                + "that it has left, and the command counts all that it leaves out. Users, roles, tokens and ACLs stay, "
-                + "unless the cluster has no users. An interruption changes nothing. Without a majority of the members, use "
-                + "'paxosctl offline restore --replace'."
+                + "that it has left, and the command counts all that it leaves out. Users, roles, tokens and ACLs "
+                + "stay, unless the cluster has no users. An interruption changes nothing. Without a majority of the "
+                + "members, use 'paxosctl offline restore --replace'."
         );
 
     private static async Task<int> RunAsync(CommandContext context)

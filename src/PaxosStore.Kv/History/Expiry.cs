@@ -11,7 +11,9 @@ namespace PaxosStore.Kv.History;
 /// <param name="Deadline">The log time at which it ends.</param>
 public readonly record struct Expiry(long Lease, TimeSpan Ttl, TimeSpan Deadline)
 {
-    /// <summary>Returns whether a key is named after its lease, as the entries of etcd's locks and elections are.</summary>
+    /// <summary>
+    /// Returns whether a key is named after its lease, as the entries of etcd's locks and elections are.
+    /// </summary>
     /// <remarks>
     /// Each contender has a key of its own there, so no present key would keep an old entry out. Its former owner could
     /// find it first in the queue, and act as a second holder. A generated ID is long enough to be recognized anywhere

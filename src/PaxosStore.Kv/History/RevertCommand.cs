@@ -167,7 +167,9 @@ public sealed record RevertCommand(KeySpace Space, ImmutableArray<RevertStep> St
         return KvErrorCode.None;
     }
 
-    /// <summary>As for a put with a TTL, a quota pays for the lease of one key, and the share of leases for any other.</summary>
+    /// <summary>
+    /// As for a put with a TTL, a quota pays for the lease of one key, and the share of leases for any other.
+    /// </summary>
     private OrderedDictionary<Expiry, (KeyLease Lease, bool NeedsShare)> PlanLeases(KvState state)
     {
         var (store, leases) = (state.Store, new OrderedDictionary<Expiry, (KeyLease, bool)>());

@@ -19,7 +19,9 @@ internal sealed class DeletedNumbers(KvState present, KvState next)
 
     private readonly long _savedRevision = next.Store.CompactRevision - RestoreOptions.ForRunningCluster.GetBump(0);
 
-    /// <summary>Grows with the revision, or a second restore of one backup would repeat the numbers of the first.</summary>
+    /// <summary>
+    /// Grows with the revision, or a second restore of one backup would repeat the numbers of the first.
+    /// </summary>
     private long Margin => NumberMargin.Size + Math.Clamp(present.Store.Revision - _savedRevision, 0, int.MaxValue);
 
     public void Skip(KeptZnodes znodes)

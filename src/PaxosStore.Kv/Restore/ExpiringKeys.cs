@@ -63,7 +63,9 @@ internal sealed class ExpiringKeys(KvState present, KvState next)
         }
     }
 
-    /// <summary>Writes those keys whose place no present key has taken. The present leases must be in the state.</summary>
+    /// <summary>
+    /// Writes those keys whose place no present key has taken. The present leases must be in the state.
+    /// </summary>
     public void PutBack()
     {
         next.Store.Begin();

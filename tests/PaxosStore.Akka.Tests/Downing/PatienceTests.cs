@@ -5,7 +5,8 @@ namespace PaxosStore.AkkaNet.Tests.Downing;
 /// <summary>Without evidence, the failover downs no more nodes than Akka's own resolver would.</summary>
 public sealed class PatienceTests() : Stories(Timing.Failover())
 {
-    // After the earliest detection, Akka's resolver decides at this time at the latest, unless a connection has returned.
+    // After the earliest detection, Akka's resolver decides at this time at the latest, unless a connection has
+    // returned.
     private static readonly TimeSpan AkkaPatience = TimeSpan.FromSeconds(3.5 + 20 + 2);
 
     public static TheoryData<int, bool> Clusters { get; } =

@@ -49,7 +49,9 @@ internal sealed class Simulation(int seed, Timing timing)
 
     public SimulatedNode[] Alive => [.. _nodes.Where(node => node.IsAlive)];
 
-    /// <summary>Starts a node that joins a contact's cluster, or bootstraps its own, unless it asks the store.</summary>
+    /// <summary>
+    /// Starts a node that joins a contact's cluster, or bootstraps its own, unless it asks the store.
+    /// </summary>
     public SimulatedNode Start(SimulatedNode? contact, int? host = null)
     {
         var node = new SimulatedNode(host ?? _lastUid + 1, ++_lastUid, Timing)

@@ -7,7 +7,9 @@ using Host = PaxosStore.Testing.Downing.PacketNetwork.Host;
 
 namespace PaxosStore.Cluster.Tests.Blackbox;
 
-/// <summary>Runs instances of an Akka application that share one configuration, and form their cluster from the store.</summary>
+/// <summary>
+/// Runs instances of an Akka application that share one configuration, and form their cluster from the store.
+/// </summary>
 [Collection(ExclusiveCollection.Name)]
 [Trait("Load", "Heavy")]
 [Trait("Suite", "Long")]

@@ -3,7 +3,9 @@ using PaxosStore.Testing.Downing;
 
 namespace PaxosStore.Cluster.Tests.Blackbox;
 
-/// <summary>Some rows of <c>scripts/bench.sh --profile downing</c>, in which Akka's own resolver downs nobody.</summary>
+/// <summary>
+/// Some rows of <c>scripts/bench.sh --profile downing</c>, in which Akka's own resolver downs nobody.
+/// </summary>
 [Collection(ExclusiveCollection.Name)]
 [Trait("Load", "Medium")]
 [Trait("Suite", "Long")]

@@ -163,7 +163,9 @@ public class LeaderTests
         Assert.Equal(100 * roundTrip, heartbeat.RoundTrip.TotalMilliseconds);
     }
 
-    /// <summary>Each letter is a voter, the leader first: it is Busy, Lags but moves on, Keeps up, or is Down.</summary>
+    /// <summary>
+    /// Each letter is a voter, the leader first: it is Busy, Lags but moves on, Keeps up, or is Down.
+    /// </summary>
     [Theory]
     [InlineData("BBB", true)]
     [InlineData("BKK", true)]

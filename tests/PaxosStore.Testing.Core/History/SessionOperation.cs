@@ -28,7 +28,9 @@ public enum SessionStep
 /// <summary>The reply to a <see cref="SessionStep"/>.</summary>
 /// <param name="Succeeded">False if the session to renew has ended, or the lock was refused.</param>
 /// <param name="Timeout">Open, renew: the time, counted from the call, for which the session must last.</param>
-/// <param name="Token">Acquire: the fencing token. Inspect: that of the lock, if the lock is one key that expires.</param>
+/// <param name="Token">
+/// Acquire: the fencing token. Inspect: that of the lock, if the lock is one key that expires.
+/// </param>
 /// <param name="Holder">Inspect: the session that holds the lock, or null.</param>
 public sealed record SessionReply(
     bool Succeeded = true,

@@ -5,7 +5,9 @@ using Host = PaxosStore.Testing.Downing.PacketNetwork.Host;
 
 namespace PaxosStore.Testing.Downing;
 
-/// <summary>Writes to persistent entities, each through all ready nodes in turn, and keeps the acknowledgements.</summary>
+/// <summary>
+/// Writes to persistent entities, each through all ready nodes in turn, and keeps the acknowledgements.
+/// </summary>
 internal sealed class DiaryLoad : IAsyncDisposable
 {
     private const int Entities = 12;
@@ -50,7 +52,9 @@ internal sealed class DiaryLoad : IAsyncDisposable
         );
     }
 
-    /// <summary>Returns the longest time between two answers of one entity, of which the later came after a time.</summary>
+    /// <summary>
+    /// Returns the longest time between two answers of one entity, of which the later came after a time.
+    /// </summary>
     public TimeSpan LongestSilence(long since) =>
         _receipts
             .GroupBy(receipt => receipt.Call.Id, receipt => receipt.At)
@@ -58,7 +62,9 @@ internal sealed class DiaryLoad : IAsyncDisposable
             .Where(gap => gap.Second > since)
             .Max(gap => Stopwatch.GetElapsedTime(gap.First, gap.Second));
 
-    /// <summary>Ends the load. Describes each acknowledged event that the journal lacks at its place, or has twice.</summary>
+    /// <summary>
+    /// Ends the load. Describes each acknowledged event that the journal lacks at its place, or has twice.
+    /// </summary>
     public async Task<List<string>> FindLossesAsync()
     {
         await _stop.CancelAsync();

@@ -104,7 +104,9 @@ internal sealed class FormationRun
         await others;
     }
 
-    /// <summary>Runs kills, an outage and the restore side by side. It draws all numbers before its first wait.</summary>
+    /// <summary>
+    /// Runs kills, an outage and the restore side by side. It draws all numbers before its first wait.
+    /// </summary>
     private Task StrikeAsync(int kills)
     {
         Kill[] planned = [.. Enumerable.Range(0, kills).Select(_ => PlanKill(within: 15))];

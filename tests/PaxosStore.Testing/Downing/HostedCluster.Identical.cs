@@ -5,8 +5,8 @@ using Host = PaxosStore.Testing.Downing.PacketNetwork.Host;
 
 namespace PaxosStore.Testing.Downing;
 
-// Instances that share one configuration, and have no seed nodes. The first three hosts are the store's members, because
-// the configuration names them, and all others are its clients.
+// Instances that share one configuration, and have no seed nodes. The first three hosts are the store's members,
+// because the configuration names them, and all others are its clients.
 internal sealed partial class HostedCluster
 {
     public const int IdenticalShards = 4;
@@ -18,7 +18,9 @@ internal sealed partial class HostedCluster
 
     public string[] Endpoints => [.. Members.Select(ClientUrlOf)];
 
-    /// <summary>Creates the hosts for identical instances, and starts none. The files stay unless a run has passed.</summary>
+    /// <summary>
+    /// Creates the hosts for identical instances, and starts none. The files stay unless a run has passed.
+    /// </summary>
     public static async Task<HostedCluster> PrepareIdenticalAsync(int hosts)
     {
         Target.Application.RequirePresent();
@@ -33,7 +35,9 @@ internal sealed partial class HostedCluster
     /// <summary>Returns what all instances have logged, also those that have stopped.</summary>
     public IEnumerable<string> ReadLogs() => Hosts.Select(LogOf).Where(File.Exists).SelectMany(File.ReadLines);
 
-    /// <summary>Starts instances. They differ only in what a host gives them: its name, its address and its disk.</summary>
+    /// <summary>
+    /// Starts instances. They differ only in what a host gives them: its name, its address and its disk.
+    /// </summary>
     public void StartInstances(params IReadOnlyList<Host> hosts)
     {
         foreach (var host in hosts)
@@ -57,7 +61,9 @@ internal sealed partial class HostedCluster
         Nodes = [.. Nodes.Union(hosts)];
     }
 
-    /// <summary>Stops instances at the same moment. Throws if one has exited by itself, or does not stop cleanly.</summary>
+    /// <summary>
+    /// Stops instances at the same moment. Throws if one has exited by itself, or does not stop cleanly.
+    /// </summary>
     public async Task StopInstancesAsync(int signal, params IReadOnlyList<Host> hosts)
     {
         ThrowIfAnyHasExited();

@@ -34,7 +34,9 @@ internal sealed class PacketNetwork : IAsyncDisposable
     public static Task LoseAsync(IReadOnlyList<(Host From, Host To)> links, TimeSpan duration) =>
         LoseAsync(links, () => Task.Delay(duration));
 
-    /// <summary>Drops the packets while a step runs, or only those to one TCP port. Several losses may overlap.</summary>
+    /// <summary>
+    /// Drops the packets while a step runs, or only those to one TCP port. Several losses may overlap.
+    /// </summary>
     public static async Task LoseAsync(
         IReadOnlyList<(Host From, Host To)> links,
         Func<Task> meanwhile,

@@ -14,7 +14,9 @@ internal static class DowningBenchmark
     private static readonly Deployment[] Deployments = [new(3, false), new(3, true), new(5, true)];
     private static readonly string[] FaultsOfFive = ["all-8", "one-4", "from-8", "failover"];
 
-    /// <summary>Prints the report. Returns 1 if the failover has downed too many, or two owners were confirmed.</summary>
+    /// <summary>
+    /// Prints the report. Returns 1 if the failover has downed too many, or two owners were confirmed.
+    /// </summary>
     /// <param name="loads">Deployments and faults with commas between them; null for all.</param>
     public static async Task<int> RunAsync(string? loads)
     {

@@ -8,7 +8,9 @@ namespace PaxosStore.Kv.Machine;
 /// </summary>
 public enum DataVersion
 {
-    /// <summary>The state comes from a data directory of format 1, and still follows the rules of that format.</summary>
+    /// <summary>
+    /// The state comes from a data directory of format 1, and still follows the rules of that format.
+    /// </summary>
     Format1 = 0,
 
     /// <summary>The data may come from any release. So it is in a new cluster, and after every restore.</summary>
@@ -21,7 +23,9 @@ public enum DataVersion
     UnusedApisClosed = 3,
 }
 
-/// <summary>Records that the migrations up to a version have run, so that no member looks for their work again.</summary>
+/// <summary>
+/// Records that the migrations up to a version have run, so that no member looks for their work again.
+/// </summary>
 /// <param name="Version">The version.</param>
 /// <param name="RestoreId">
 /// The <see cref="ClusterMetadata.RestoreId"/> of the data that was migrated. Without it, a restore just before this

@@ -276,8 +276,8 @@ internal sealed partial class Housekeeper(
     [LoggerMessage(
         9072,
         LogLevel.Information,
-        "the cluster is at feature level {Level}, and this version serves from level {MinLevel} on, so it waits until a "
-            + "majority runs it. If other members run an older version or with a lower --max-feature-level, stop "
+        "the cluster is at feature level {Level}, and this version serves from level {MinLevel} on, so it waits until "
+            + "a majority runs it. If other members run an older version or with a lower --max-feature-level, stop "
             + "them all, and start them with this version"
     )]
     private static partial void LogOutdated(ILogger log, int level, int minLevel);
