@@ -262,6 +262,8 @@ public sealed partial class SqlStorageTests(PostgresServer server) : IClassFixtu
     {
         var sql = await DatabaseAsync("PostgreSQL.15");
         await server.ExecuteAsync("postgres", "CREATE ROLE guest LOGIN");
+        await using var administrator = new Site(sql);
+        await administrator.ExecuteAsync(ReadDocumentedSql()[0].Split(';')[0]);
         var settings = Settings(sql with { Connection = sql.Connection + ";Username=guest" });
         var error = Assert.Throws<MemberStartupException>(() => PaxosMember.Start(settings, NullLogger.Instance));
         Assert.Contains("permission denied", error.Message, StringComparison.Ordinal);
