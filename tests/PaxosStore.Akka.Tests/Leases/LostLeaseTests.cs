@@ -48,7 +48,7 @@ public sealed class LostLeaseTests : WorkTestKit
     [Fact]
     public async Task An_idle_singleton_gets_its_termination_message_while_time_remains()
     {
-        var node = await StartNodeAsync($"{PaxosLease.ConfigPath}.heartbeat-timeout = 4s");
+        var node = await StartNodeAsync($"{PaxosLease.ConfigPath}.heartbeat-timeout = 8s");
         Link.Before = (method, _) =>
             method == nameof(Link.RenewLeaseAsync)
                 ? throw new PaxosStoreException(StoreError.PermissionDenied, Outcome.DidNotHappen, "denied")
@@ -58,6 +58,7 @@ public sealed class LostLeaseTests : WorkTestKit
         StartSingleton(node, ReporterProps());
 
         await ExpectReportAsync(Finish);
+        Link.Heal();
         await ExpectStartAsync();
     }
 

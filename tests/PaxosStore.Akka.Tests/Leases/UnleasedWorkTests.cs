@@ -57,7 +57,12 @@ public sealed class UnleasedWorkTests : WorkTestKit
     [Fact]
     public async Task A_manager_without_a_lease_is_found_among_many_actors_and_named_once()
     {
-        var node = await StartNodeAsync("akka.paxos-store.downing.trust-leases = on");
+        var node = await StartNodeAsync(
+            $"""
+            akka.paxos-store.downing.trust-leases = on
+            akka.cluster.downing-provider-class = "{PaxosDowningProvider.ClassName}"
+            """
+        );
         var warnings = WarningsOf(node);
         for (var i = 0; i < 5000; i++)
         {

@@ -146,7 +146,12 @@ public sealed class ProjectionFaultTests(ITestOutputHelper output) : QueryTestKi
     {
         try
         {
-            await client.Maintenance.CompactAsync((await client.PutAsync("now", "")).Revision);
+            // The client does not repeat a compaction that the leader's crash has interrupted.
+            await Poll.RetryAsync(
+                async () => await client.Maintenance.CompactAsync((await client.PutAsync("now", "")).Revision),
+                e => e is PaxosStoreException { Error: StoreError.Unavailable },
+                Limit
+            );
         }
         catch (PaxosStoreException e) when (e.Error == StoreError.Compacted)
         {
