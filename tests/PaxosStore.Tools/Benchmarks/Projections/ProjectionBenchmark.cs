@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Npgsql;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 
@@ -61,7 +62,7 @@ internal static class ProjectionBenchmark
         using var cluster = new BenchmarkCluster(system, new EtcdApi(security: null), size: 3);
         await cluster.StartAsync();
         var plugins = AkkaPlugins.Ours(cluster.Members.Select(member => $"http://127.0.0.1:{member.ClientPort}"));
-        await run.MeasureAsync(() => Task.FromResult(plugins));
+        await run.MeasureAsync(() => Task.FromResult(plugins), afterLoad: () => Task.CompletedTask);
     }
 
     private static async Task RunOnPostgresAsync(ProjectionRun run)
@@ -70,7 +71,14 @@ internal static class ProjectionBenchmark
         try
         {
             await postgres.InitializeAsync();
-            await run.MeasureAsync(async () => AkkaPlugins.Sql(await postgres.NewDatabaseAsync()));
+            var connection = "";
+
+            // A database that has run for a while has statistics, and without them PostgreSQL plans the queries badly.
+            await run.MeasureAsync(
+                async () => AkkaPlugins.Sql(connection = await postgres.NewDatabaseAsync()),
+                afterLoad: () =>
+                    postgres.ExecuteAsync(new NpgsqlConnectionStringBuilder(connection).Database!, "ANALYZE")
+            );
         }
         finally
         {

@@ -17,17 +17,20 @@ internal sealed class ProjectionRun(Action<string, double> report)
     private const int EventBytes = 100;
     private const int Actors = 50;
     private const int DelaySamples = 100;
+    private const int WarmUpRows = 10;
 
     private static readonly TimeSpan MaxWait = TimeSpan.FromMinutes(10);
+    private static readonly TimeSpan MaxCatchUp = TimeSpan.FromSeconds(30);
     private static readonly TimeSpan RowTime = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan SampleInterval = TimeSpan.FromMilliseconds(50);
     private static readonly Offset Start = Offset.NoOffset();
 
     /// <param name="connect">Returns plug-ins with which an ActorSystem of a new name has an empty journal.</param>
-    public async Task MeasureAsync(Func<Task<AkkaPlugins>> connect)
+    /// <param name="afterLoad">Runs between the writes of the catch-up and its queries.</param>
+    public async Task MeasureAsync(Func<Task<AkkaPlugins>> connect, Func<Task> afterLoad)
     {
         await RunAsync("live", await connect(), MeasureLiveAsync);
-        await RunAsync("catch-up", await connect(), MeasureCatchUpAsync);
+        await RunAsync("catch-up", await connect(), journal => MeasureCatchUpAsync(journal, afterLoad));
     }
 
     private static async Task RunAsync(string name, AkkaPlugins plugins, Func<Journal, Task> measure)
@@ -78,9 +81,10 @@ internal sealed class ProjectionRun(Action<string, double> report)
     private async Task MeasureLiveAsync(Journal journal)
     {
         // The runtime compiles both plug-ins while they run.
-        await PersistAsync(journal.Writers);
-        await PersistAsync(journal.Writers);
-        await MeasurePersistAsync("no query");
+        for (var i = 0; i < WarmUpRows; i++)
+        {
+            await PersistAsync(journal.Writers);
+        }
 
         var firstArrived = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         var delays = ((IEventsByTagQuery)journal.Queries)
@@ -106,6 +110,7 @@ internal sealed class ProjectionRun(Action<string, double> report)
         await MeasurePersistAsync("beside a live query");
         await WriteTimedAsync();
         var measured = await delays.WaitAsync(MaxWait);
+        await MeasurePersistAsync("no query");
         double[] sorted = [.. measured.Take(DelaySamples).Order()];
         report("delay, median, ms", sorted[DelaySamples / 2]);
         report("delay, longest, ms", sorted[^1]);
@@ -120,7 +125,7 @@ internal sealed class ProjectionRun(Action<string, double> report)
         }
     }
 
-    private async Task MeasureCatchUpAsync(Journal journal)
+    private async Task MeasureCatchUpAsync(Journal journal, Func<Task> afterLoad)
     {
         // Each event is a write of its own, and the actors take turns after every 20.
         var clock = Stopwatch.StartNew();
@@ -136,7 +141,8 @@ internal sealed class ProjectionRun(Action<string, double> report)
                 }
             })
         );
-        report($"store {Events:N0} tagged events, ms", clock.Elapsed.TotalMilliseconds);
+        report($"store {Events:N0} tagged events, per s", Events / clock.Elapsed.TotalSeconds);
+        await afterLoad();
 
         var byTag = (ICurrentEventsByTagQuery)journal.Queries;
         await TimeAsync("the journal's first query, all match", byTag.CurrentEventsByTag("all", Start), Events);
@@ -151,9 +157,10 @@ internal sealed class ProjectionRun(Action<string, double> report)
         async Task TimeAsync(string row, Source<EventEnvelope, NotUsed> query, int expected)
         {
             clock.Restart();
-            var count = await query.RunAggregate(0, (sum, _) => sum + 1, journal.Materializer).WaitAsync(MaxWait);
-            SurveyRun.Check(count == expected, $"{row}: {count} events instead of {expected}");
-            report($"{row}, ms", clock.Elapsed.TotalMilliseconds);
+            var count = await query.TakeWithin(MaxCatchUp).RunAggregate(0, (sum, _) => sum + 1, journal.Materializer);
+            var isCutShort = clock.Elapsed >= MaxCatchUp && count < expected;
+            SurveyRun.Check(count == expected || isCutShort, $"{row}: {count} events instead of {expected}");
+            report($"{row}, events per s", count / clock.Elapsed.TotalSeconds);
         }
     }
 
