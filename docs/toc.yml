@@ -20,6 +20,7 @@
     - { name: Embedded member, href: use/dotnet/embedded.md }
     - { name: Akka.NET, href: use/dotnet/akka.md }
     - { name: Akka.Persistence, href: use/dotnet/persistence.md }
+    - { name: Run it in production, href: use/dotnet/production.md }
     - { name: Test kit, href: use/dotnet/testkit.md }
     - { name: Samples, href: ../samples/README.md }
 - name: Operate

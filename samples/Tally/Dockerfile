@@ -1,0 +1,6 @@
+ARG RUNTIME
+FROM $RUNTIME
+COPY . /app
+WORKDIR /app
+ENV PATH=/app/tools:$PATH
+ENTRYPOINT ["dotnet", "Tally.dll"]
