@@ -85,7 +85,8 @@ public partial class OperationsDocumentTests
         await runner.FollowAsync("migrate-consul");
         await AssertBackedUpAsync(runner, "app/color");
 
-        // The operator has forgotten the token.
+        // The operator has forgotten the token, and Consul's files, which the agent reads, have none either.
+        await runner.ShellAsync("sed -i 's/agent = [^,]*, //' /etc/consul.d/all.hcl", N4);
         await runner.AssertFailsAsync(
             $"(unset AGENT_TOKEN\n{runner.TextOf("install-agent")})",
             "the agent needs a token"
