@@ -54,12 +54,20 @@ internal sealed class AkkaApplication : IAsyncDisposable
             await node.StopAsync(MaxWait);
             node.Start();
             await node.WaitReadyAsync(MaxWait);
-            await Poll.UntilAsync(
-                $"{node} is up",
-                async () => await Nodes.CountReachableAsync(index) == Size,
-                MaxWait,
-                Processes.LogTails
-            );
+            await Poll.UntilAsync($"{node} is up", () => IsUpAsync(index), MaxWait, Processes.LogTails);
+        }
+
+        async Task<bool> IsUpAsync(int index)
+        {
+            try
+            {
+                return await Nodes.CountReachableAsync(index) == Size;
+            }
+            catch (HttpRequestException)
+            {
+                // A first seed that hears no reply in time forms a second cluster, downs itself and starts again.
+                return false;
+            }
         }
     }
 
