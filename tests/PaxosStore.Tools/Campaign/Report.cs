@@ -73,8 +73,11 @@ internal static class Report
             .ToArray();
         if (faults.Length > 0)
         {
-            text.AppendLine().AppendLine("Faults of the black-box runs, each counted where it happened:").AppendLine();
-            text.AppendLine("| Fault | Times |").AppendLine("|---|---|");
+            text.AppendLine()
+                .Append("The faults and other events of the black-box runs, each counted where it happened. ")
+                .AppendLine("None is a violation:")
+                .AppendLine();
+            text.AppendLine("| Event | Times |").AppendLine("|---|---|");
             foreach (var fault in faults)
             {
                 text.AppendLine($"| {fault.Key} | {fault.Sum():N0} |");
