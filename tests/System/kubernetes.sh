@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the commands of docs/operate/containers.md on a real one-node Kubernetes. See --help.
+# Runs the commands of the guides for Kubernetes on a real one with a single node. See --help.
 set -euo pipefail
 
 repo=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
@@ -10,13 +10,17 @@ mapfile -t known < <(sed -n 's/^scenario_\(\w*\)() {$/\1/p' "$parts/scenarios.sh
 
 usage() {
   cat <<TEXT
-Runs the commands of docs/operate/containers.md on a real one-node Kubernetes, while a client writes.
+Runs the commands of docs/operate/containers.md on a real one-node Kubernetes, while a client writes. The scenario
+"application" runs those of docs/use/dotnet/production.md.
 
   tests/System/kubernetes.sh [--archive FILE] [scenario...]
 
   --archive FILE  build the image from this release archive; the default is to run "dotnet cake --target=Release"
 
-The default is all scenarios, which take about 20 minutes on two cores:
+Alone, "application" needs no archive. It takes the native programs of scripts/publish.sh, or those that
+PAXOSTEST_SERVER and PAXOSTEST_CTL name.
+
+The default is all scenarios, which take about 30 minutes on two cores:
 
 $(printf '  %s\n' "${known[@]}")
 
@@ -61,11 +65,21 @@ image_tool() {
   unshare --mount buildah --root "$work/images/store" --runroot "$work/images/state" --storage-driver overlay "$@"
 }
 
+# is_built IMAGE DIGEST
+is_built() { grep -qsxF "$2" "$work/images/$1.digest"; }
+
+# export_image IMAGE:TAG DIGEST
+export_image() {
+  rm -f "$work/images/${1%:*}".{tar,digest}
+  image_tool push "localhost/$1" "docker-archive:$work/images/${1%:*}.tar:localhost/$1"
+  echo "$2" >"$work/images/${1%:*}.digest"
+  image_tool rmi --prune
+}
+
 # No registry is needed: debootstrap makes the base image, which also holds the namespaces of each pod.
-build_images() {
-  local digest container image
-  digest=$(cat "$archive" "$repo/config/Dockerfile" | sha256sum)
-  ! grep -qsxF "$digest" "$work/images/digest" || return 0
+build_debian() {
+  local container
+  ! is_built debian trixie || return 0
   if [ ! -d "$work/debian" ]; then
     rm -rf "$work/debian.part"
     unshare --mount debootstrap --variant=minbase trixie "$work/debian.part"
@@ -73,19 +87,63 @@ build_images() {
     mv "$work/debian.part" "$work/debian"
   fi
 
-  rm -rf "$work/images"
-  mkdir -p "$work/images/context"
-  cp "$archive" "$work/images/context"
+  mkdir -p "$work/images"
   container=$(image_tool from scratch)
   image_tool add "$container" "$work/debian" /
   image_tool config --env PATH=/usr/local/bin:/usr/sbin:/usr/bin --cmd 'sleep infinity' "$container"
   image_tool commit --rm "$container" localhost/debian:13-slim
-  image_tool build --isolation chroot --pull-never --file "$repo/config/Dockerfile" --tag "localhost/paxosstore:$version" \
-    "$work/images/context"
-  for image in debian:13-slim "paxosstore:$version"; do
-    image_tool push "localhost/$image" "docker-archive:$work/images/${image%:*}.tar:localhost/$image"
+  export_image debian:13-slim trixie
+}
+
+build_paxosstore() {
+  local digest context=$work/images/context
+  digest=$(cat "$archive" "$repo/config/Dockerfile" | sha256sum)
+  ! is_built paxosstore "$digest" || return 0
+  rm -rf "$context"
+  mkdir "$context"
+  cp "$archive" "$context"
+  image_tool build --isolation chroot --pull-never --file "$repo/config/Dockerfile" \
+    --tag "localhost/paxosstore:$version" "$context"
+  export_image "paxosstore:$version" "$digest"
+}
+
+# The runtime of this machine's SDK stands in for the published image of ASP.NET Core.
+build_tally() {
+  local digest container part dotnet context=$work/images/tally-build dockerfile=$repo/samples/Tally/Dockerfile
+  dotnet publish "$repo/samples/Tally" --runtime "linux-$(dpkg --print-architecture | sed s/amd64/x64/)" \
+    -p:PublishReadyToRun=true --output "$context" --disable-build-servers {lock}>&-
+  install -D "$work/run/release/paxosctl" "$context/tools/paxosctl"
+  digest=$(find "$context" "$dockerfile" -type f -exec sha256sum {} + | sort | sha256sum)
+  ! is_built tally "$digest" || return 0
+
+  dotnet=$(dirname "$(realpath "$(command -v dotnet)")")
+  container=$(image_tool from --pull-never localhost/debian:13-slim)
+  for part in dotnet host shared; do
+    image_tool add "$container" "$dotnet/$part" "/usr/share/dotnet/$part"
   done
-  echo "$digest" >"$work/images/digest"
+  # Seven instances share few cores, so they get the runtime settings of the other tests: see Directory.Build.targets.
+  image_tool config --env PATH=/usr/share/dotnet:/usr/sbin:/usr/bin --cmd '' \
+    --env=DOTNET_{EnableWriteXorExecute,ThreadPool_UnfairSemaphoreSpinLimit,TieredPGO}=0 \
+    --env=DOTNET_TC_CallCountThreshold=0x800 "$container"
+  image_tool commit --rm "$container" localhost/aspnet:10
+  image_tool build --isolation chroot --pull-never --build-arg RUNTIME=localhost/aspnet:10 --file "$dockerfile" \
+    --tag localhost/tally:1 "$context"
+  export_image tally:1 "$digest"
+}
+
+# Provides the node's own store, and paxosctl.
+install_programs() {
+  local server ctl
+  if [ -n "$archive" ]; then
+    tar -xzf "$archive" --strip-components=1 -C "$work/run/release"
+    return
+  fi
+
+  server=$("$repo/scripts/publish.sh" {lock}>&-)
+  ctl=$("$repo/scripts/publish.sh" --ctl {lock}>&-)
+  [[ $server != *.dll && $ctl != *.dll ]] || die "the node needs native programs; install gcc, or give --archive"
+  cp "$server" "$work/run/release/paxosstore"
+  cp "$ctl" "$work/run/release/paxosctl"
 }
 
 # The groups are children of this script's, so its limits hold for the node too.
@@ -139,24 +197,27 @@ while [ $# -gt 0 ]; do
   shift
 done
 [ ${#scenarios[@]} -gt 0 ] || scenarios=("${known[@]}")
+images=debian
+[ "${scenarios[*]}" = application ] || images+=' paxosstore'
+[[ " ${scenarios[*]} " != *" application "* ]] || images+=' tally'
 
 check_machine
 mkdir -p "$work"
 exec {lock}>"$work/lock"
 flock --nonblock $lock || die "another run uses $work; wait for it"
-if [ -z "$archive" ]; then
+if [[ -z $archive && $images == *paxosstore* ]]; then
   (cd "$repo" && dotnet tool restore && dotnet cake --target=Release) {lock}>&-
   archive=$(echo "$repo"/artifacts/release/paxosstore-*-linux-*.tar.gz)
 fi
 
 source "$repo/tests/System/real-programs/lib/install.sh"
 install_from_conda kubernetes-node kubernetes-{server,node,client}=1.34 kubernetes-helm=4 coredns
-echo "building the image; the log is $work/image.log"
-build_images >"$work/image.log" 2>&1
-
 rm -rf "$work/run"
 mkdir -p "$work"/run/{log,release}
-tar -xzf "$archive" --strip-components=1 -C "$work/run/release"
+install_programs
+echo "building the images; the log is $work/image.log"
+for image in $images; do "build_$image"; done >"$work/image.log" 2>&1
+
 trap remove_cgroups EXIT
 trap 'exit 130' INT TERM
 create_cgroups
@@ -165,6 +226,6 @@ create_cgroups
 (
   for group in "${cgroups[@]}"; do echo $BASHPID >"$group/cgroup.procs"; done
   exec env -i PATH="$tools/kubernetes-node/bin:/usr/sbin:/usr/bin" repo="$repo" work="$work" version="$version" \
-    setpriv --pdeathsig TERM "$repo/scripts/sandbox.sh" --write "$work/run" \
+    images="$images" setpriv --pdeathsig TERM "$repo/scripts/sandbox.sh" --write "$work/run" \
     unshare "${namespaces[@]}" bash "$parts/run.sh" "${scenarios[@]}" </dev/null
 )

@@ -24,12 +24,12 @@ public partial class OperationsDocumentTests(ITestOutputHelper output)
 
     private static readonly string[] Hosts = [N1, N2, N3];
 
-    // Any page may have a procedure, and each must run. tests/System/kubernetes.sh runs those of its page.
+    // Any page may have a procedure, and each must run. tests/System/kubernetes.sh runs those of its two pages.
     internal static readonly string[] Pages =
     [
         .. Directory
             .GetFiles(Path.Combine(Repository.Root, "docs"), "*.md", SearchOption.AllDirectories)
-            .Where(page => Path.GetFileName(page) != "containers.md"),
+            .Where(page => Path.GetFileName(page) is not ("containers.md" or "production.md")),
     ];
 
     [SkippableFact]

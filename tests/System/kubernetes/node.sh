@@ -93,6 +93,7 @@ start_control_plane() {
 }
 
 start_runtime() {
+  local image
   cat >containerd.toml <<TOML
 version = 2
 root = "$PWD/containerd"
@@ -111,8 +112,11 @@ conf_dir = "$PWD/cni"
 TOML
   daemon containerd --config containerd.toml
   eventually ctr version
-  ctr --namespace k8s.io images import "$work/images/debian.tar"
-  ctr --namespace k8s.io images import "$work/images/paxosstore.tar"
+  for image in $images; do
+    ctr --namespace k8s.io images import "$work/images/$image.tar"
+  done
+  # A deploy needs another tag.
+  [[ $images != *tally* ]] || ctr --namespace k8s.io images tag localhost/tally:{1,2,3}
 }
 
 start_kubelet() {

@@ -2,12 +2,13 @@
 # The scenarios of kubernetes.sh. Each starts in an empty namespace, and in an empty directory with a link to config/.
 
 chart=config/helm/paxosstore
+guide=docs/operate/containers.md
 
 # page PROCEDURE [SED-SCRIPT]
-# Runs a marked block of the page.
+# Runs a marked block of the guide.
 page() {
   local commands
-  commands=$(sed -n "/^<!-- procedure: $1 -->/,/^\`\`\`$/p" "$repo/docs/operate/containers.md" |
+  commands=$(sed -n "/^<!-- procedure: $1 -->/,/^\`\`\`$/p" "$repo/$guide" |
     sed "1,2d; \$d; s/REGISTRY/localhost/; ${2:-}")
   [ -n "$commands" ] || fail "the page has no procedure '$1'"
   timeout 400 bash -euxo pipefail -c "$commands"
@@ -397,4 +398,106 @@ scenario_strangers() {
     ! logs_contain paxosstore-$ordinal 'claims\? to be' || fail "a copy has called the original"
   done
   stop_writer "the copies in another namespace refuse to start"
+}
+
+# --- The application of docs/use/dotnet/production.md
+
+tally() { kubectl exec tally-0 -- paxosctl "$@"; }
+tally_address() { kubectl get service tally-web --output jsonpath='{.spec.clusterIP}'; }
+tally_images() { kubectl get pods --output json | jq -r '[.items[].spec.containers[].image] | unique[]'; }
+tally_member_ids() { tally member list --write-out json | jq -c 'map(.id) | sort'; }
+add_to_counter() { curl --fail --silent --max-time 10 --request POST "http://$(tally_address)/counters/$1?add=$2"; }
+has_total() { [ "$(add_to_counter "$1" 0 | jq .total)" = "$2" ]; }
+
+# There are this many pods, all ready and never restarted, and as many nodes in the Akka cluster.
+has_instances() {
+  [ "$(kubectl get pods --no-headers | awk '{ print $2, $3, $4 }' | uniq -c | xargs)" = "$1 1/1 Running 0" ] &&
+    tally akka --write-out json | jq -e --argjson count "$1" '.[0].nodes | map(.state) == [range($count) | "running"]'
+}
+
+has_shards_on() { tally akka --write-out json | jq -e --argjson count "$1" '.[0].shards | length >= $count'; }
+
+# The kubelet deletes the log of a pod with the pod.
+keep_logs() {
+  mkdir pods
+  while sleep 1; do cp --archive --link --no-clobber "$work/run/log/pods/${namespace}_"* pods 2>/dev/null || true; done
+}
+
+start_counters() {
+  rm -f writing
+  python3 "$repo/tests/System/kubernetes/counters.py" "$(tally_address)" 30 >writer.out &
+  writer=$!
+  eventually test -e writing
+}
+
+# stop_counters DESCRIPTION
+stop_counters() {
+  eventually has_instances 3
+  eventually curl --fail --silent --max-time 10 "http://$(tally_address)/"
+  # Akka logs this text for each node that is downed, whoever has decided that.
+  ! grep -rF 'as [Down]' pods || fail "$1: a node was downed"
+  expect "the last downing" "$(tally akka --write-out json | jq -c '.[0].last_downing')" null
+  expect "the clusters that were started" "$(grep -r 'Starting a new cluster as' pods | wc -l)" 1
+  stop_writer "$1"
+}
+
+scenario_application() {
+  # All pods share one disk with whatever else runs on this machine.
+  local doctor='doctor --skip flush'
+  guide=docs/use/dotnet/production.md
+  export PATH=$work/run/release:$PATH
+  mkdir Tally
+  cd Tally
+  keep_logs &
+  sed s/REGISTRY/localhost/ "$repo/samples/Tally/tally.yaml" >tally.yaml
+  page certificates
+  page install
+  eventually has_instances 3
+  ok "three pods form one cluster"
+
+  start_counters
+  page users
+  eventually tally $doctor
+  stop_counters "authentication is enabled"
+  members=$(tally_member_ids)
+
+  start_counters
+  page deploy "s/doctor/$doctor/"
+  stop_counters "a rolling deploy"
+  expect "the images" "$(tally_images)" localhost/tally:2
+
+  start_counters
+  page surge "s/doctor/$doctor/"
+  stop_counters "a rolling deploy with a surge of two clients"
+  expect "the images" "$(tally_images)" localhost/tally:3
+
+  start_counters
+  page scale
+  eventually has_instances 7
+  eventually has_shards_on 5
+  page scale 's/replicas 7/replicas 3/'
+  stop_counters "3 to 7 to 3 instances"
+  expect "the members" "$(tally_member_ids)" "$members"
+
+  # While the next pod restarts, the store works only with the new member's vote.
+  start_counters
+  page replace-volume
+  kubectl delete pod tally-1
+  stop_counters "a pod with an empty disk"
+  [ "$(tally_member_ids)" != "$members" ] || fail "the member has kept its ID"
+
+  add_to_counter saved 5
+  page save
+  add_to_counter saved 1
+  page restore
+  eventually has_total saved 5
+  ok "a restore into the running application"
+
+  page start-empty
+  eventually has_total saved 0
+  page restore
+  eventually has_total saved 5
+  eventually has_instances 3
+  eventually tally $doctor
+  ok "a restore after the loss of all disks"
 }
