@@ -8,7 +8,7 @@ public abstract class Stories
     // Seconds that are enough for a node to notice a fault and for two roll calls that wait in vain.
     private protected const double Settle = 90;
 
-    private static readonly int Seeds = Profile.Choose(quick: 4, ci: 10, full: 300);
+    private static readonly int Seeds = Profile.Choose(quick: 10, ci: 25, full: 2_000);
 
     private protected Stories(Timing timing) => Timing = timing;
 
