@@ -82,7 +82,9 @@ internal sealed class EventQuery(StreamSession session, bool isLive)
             );
         }
 
-        (_head, _readAt, _followedTo) = (stored, read.Revision, read.Revision);
+        _head = stored;
+        _readAt = read.Revision;
+        _followedTo = read.Revision;
     }
 
     /// <summary>Returns whether the event of the known head is another one, or can't be shown to be the same.</summary>

@@ -36,7 +36,9 @@ internal sealed class IndexRound
     /// <param name="cancellationToken">Ends the round.</param>
     public IndexRound(IndexStore index, RangeResult read, bool mayBeRestored, CancellationToken cancellationToken)
     {
-        (_index, _listedAt, _cancellationToken) = (index, read.Revision, cancellationToken);
+        _index = index;
+        _listedAt = read.Revision;
+        _cancellationToken = cancellationToken;
         var stored = read.Entries is [var entry] ? entry : null;
         _isUnchanged = stored is null
             ? Condition.Missing(index.Keys.Cursor)
