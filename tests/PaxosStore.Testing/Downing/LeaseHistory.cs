@@ -12,7 +12,7 @@ internal sealed class LeaseHistory
     private const string SessionPrefix = "akka/clusters/blackbox/sessions/";
     private const string LeasePrefix = "akka/leases/";
 
-    private readonly Dictionary<long, string> _nodeOfSession = [];
+    private readonly Dictionary<long, (string Node, long CreatedAt)> _sessions = [];
     private readonly ConcurrentQueue<(long Revision, HashSet<string> Nodes)> _holders = new();
 
     /// <summary>Gets the nodes that hold leases now.</summary>
@@ -54,10 +54,15 @@ internal sealed class LeaseHistory
         // A session's key can go before its leases, so the names stay.
         foreach (var session in Below(SessionPrefix, state))
         {
-            _nodeOfSession[session.LeaseId] = session.Key.ToString()[SessionPrefix.Length..];
+            _sessions.TryAdd(session.LeaseId, (session.Key.ToString()[SessionPrefix.Length..], session.CreateRevision));
         }
 
-        var nodes = Below(LeasePrefix, state).Select(lease => _nodeOfSession[lease.LeaseId]).ToHashSet();
+        // A node announces its session before it takes a lease. A restore brings both keys back in one revision, or the
+        // lease alone, on a session that no node knows. Nobody holds such a lease, and it soon expires.
+        var nodes = Below(LeasePrefix, state)
+            .Where(lease => _sessions.TryGetValue(lease.LeaseId, out var own) && own.CreatedAt < lease.CreateRevision)
+            .Select(lease => _sessions[lease.LeaseId].Node)
+            .ToHashSet();
         if (!Holders.SetEquals(nodes))
         {
             _holders.Enqueue((state.Revision, nodes));
