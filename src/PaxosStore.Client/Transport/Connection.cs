@@ -63,6 +63,9 @@ internal sealed class Connection : IDisposable
     /// <summary>Null if the application routes the connections itself, because the rescue would bypass that.</summary>
     internal LeaseRescue? Rescue { get; }
 
+    /// <summary>Whether anybody listens to the spans or the durations of requests.</summary>
+    internal static bool IsObserved => Telemetry.Tracing.HasListeners() || Telemetry.RequestDuration.Enabled;
+
     internal bool IsDisposed => _isDisposed;
 
     internal Endpoint Current => Volatile.Read(ref _current);
@@ -138,7 +141,8 @@ internal sealed class Connection : IDisposable
         CallKind kind,
         TRequest request,
         Func<Endpoint, TRequest, CallOptions, AsyncUnaryCall<TReply>> send,
-        CancellationToken cancellationToken
+        CancellationToken cancellationToken,
+        bool isObserved = true
     )
         where TRequest : IMessage =>
         RunAsync(
@@ -146,7 +150,8 @@ internal sealed class Connection : IDisposable
             kind,
             (member, options) => send(member, request, options).ResponseAsync,
             cancellationToken,
-            request.CalculateSize()
+            request.CalculateSize(),
+            isObserved: isObserved
         );
 
     /// <summary>Runs a call with retries. One tracing span covers all attempts.</summary>
@@ -156,23 +161,30 @@ internal sealed class Connection : IDisposable
         Func<Endpoint, CallOptions, Task<T>> send,
         CancellationToken cancellationToken,
         int requestBytes = 0,
-        WriteNumbers? numbers = null
+        WriteNumbers? numbers = null,
+        bool isObserved = true
     )
     {
         var call = new RetryingCall<T>(this, name, kind, requestBytes, numbers, send);
-        return Telemetry.Tracing.HasListeners() || Telemetry.RequestDuration.Enabled
+        return isObserved && IsObserved
             ? ObserveAsync(call, name, cancellationToken)
             : call.RunAsync(activity: null, cancellationToken);
     }
 
-    private static async Task<T> ObserveAsync<T>(RetryingCall<T> call, string name, CancellationToken cancellationToken)
+    // A method of its own, so that an unobserved call allocates no closure.
+    private static Task<T> ObserveAsync<T>(RetryingCall<T> call, string name, CancellationToken cancellationToken) =>
+        ObserveAsync(name, activity => call.RunAsync(activity, cancellationToken));
+
+    /// <summary>Gives a request its span, and records its duration.</summary>
+    internal static async Task<T> ObserveAsync<T>(string name, Func<Activity?, Task<T>> run)
     {
+        var startedAt = Stopwatch.GetTimestamp();
         using var activity = Telemetry.Tracing.StartActivity(name, ActivityKind.Client);
         activity?.SetTag("db.system.name", "paxosstore").SetTag("db.operation.name", name);
         string? error = null;
         try
         {
-            return await call.RunAsync(activity, cancellationToken).ConfigureAwait(false);
+            return await run(activity).ConfigureAwait(false);
         }
         catch (PaxosStoreException e)
         {
@@ -189,7 +201,7 @@ internal sealed class Connection : IDisposable
         {
             if (Telemetry.RequestDuration.Enabled)
             {
-                RecordDuration(name, call.Elapsed, error);
+                RecordDuration(name, Stopwatch.GetElapsedTime(startedAt), error);
             }
         }
     }

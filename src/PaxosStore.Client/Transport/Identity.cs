@@ -32,6 +32,9 @@ internal sealed class Identity
     /// <summary>Whether the server has turned out to lack PaxosStore's additions to the API.</summary>
     internal bool IsEtcd => _isEtcd;
 
+    /// <summary>Whether the server has given the client an ID, and so is known to be PaxosStore.</summary>
+    internal bool IsRegistered => _registration.Cached is not null;
+
     /// <summary>Whether the last attempt to sign in found authentication disabled.</summary>
     internal bool IsIgnored { get; private set; }
 

@@ -39,7 +39,7 @@ internal sealed class RetryingCall<T>(
     // The outcome across all attempts. Even if a retry is rejected, an earlier attempt may have been applied.
     private Outcome _outcome = numbers?.Outcome ?? Outcome.DidNotHappen;
 
-    internal TimeSpan Elapsed => Stopwatch.GetElapsedTime(_startedAt);
+    private TimeSpan Elapsed => Stopwatch.GetElapsedTime(_startedAt);
 
     private bool IsDeduplicated => numbers?.Registration is not null;
 
