@@ -56,7 +56,8 @@ internal sealed class DnsZone(
         return First(catalog.NodesAt(address).Select(node => NameOf(node.Record.Name, "node")))
             ?? First(
                 catalog
-                    .ScannedServices.Select(service => service.Record)
+                    .ScanServices(nodeMeta: null)
+                    .Select(service => service.Record)
                     .Where(service => service.Address.Length > 0 && address.Equals(GoSyntax.ParseIP(service.Address)))
                     .Select(service => NameOf(service.Name, "service"))
             );

@@ -83,7 +83,9 @@ internal sealed class CatalogEndpoint(ConsulStore store, ClientNodes nodes, Cons
             MergeTags(
                 catalog,
                 isFiltered
-                    ? catalog.ScannedServices.Where(service => IsSelected(catalog, catalog.Describe(service)))
+                    ? catalog
+                        .ScanServices(call.FirstNodeMeta())
+                        .Where(service => IsSelected(catalog, catalog.Describe(service)))
                     : catalog.SampledServices
             )
         );
@@ -126,7 +128,7 @@ internal sealed class CatalogEndpoint(ConsulStore store, ClientNodes nodes, Cons
         return store.QueryAsync(call, CatalogTopic.Instances(service), catalog =>
         {
             var instances = catalog
-                .InstancesOf(service, call.FirstTag())
+                .InstancesOf(service, call.FirstTag(), call.FirstNodeMeta())
                 .Select(catalog.Describe)
                 .Where(instance => call.MatchesTags(instance.ServiceTags) && call.MatchesNodeMeta(instance.NodeMeta))
                 .Where(filter);

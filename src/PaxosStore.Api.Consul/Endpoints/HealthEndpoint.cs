@@ -25,7 +25,7 @@ internal sealed class HealthEndpoint(ConsulStore store, ClientNodes nodes) : ICo
         return store.QueryAsync(call, CatalogTopic.Health(service), catalog =>
         {
             var entries = catalog
-                .HealthOf(service, call.FirstTag())
+                .HealthOf(service, call.FirstTag(), call.FirstNodeMeta())
                 .Where(entry => call.MatchesTags(entry.Service.Tags) && call.MatchesNodeMeta(entry.Node.Meta))
                 .Where(entry => !onlyPassing || entry.Status == CheckStatus.Passing)
                 .Where(filter);
@@ -39,7 +39,7 @@ internal sealed class HealthEndpoint(ConsulStore store, ClientNodes nodes) : ICo
         var hasNodeMeta = call.Has("node-meta");
         return QueryChecksAsync(call, CatalogTopic.Health(service), catalog =>
             catalog
-                .InstancesOf(service)
+                .InstancesOf(service, nodeMeta: call.FirstNodeMeta())
                 .Select(instance => instance.Record)
                 .Where(instance =>
                     !hasNodeMeta || call.MatchesNodeMeta(catalog.FindAnyNode(instance.Node)!.Record.Meta)

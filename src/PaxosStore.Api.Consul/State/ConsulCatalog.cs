@@ -19,6 +19,9 @@ internal sealed class ConsulCatalog(
     CatalogIndex? index = null
 )
 {
+    // Fewer instances are read sooner than their nodes are found in the index.
+    private const int MinIndexedInstances = 64;
+
     // A member that has never started has no name yet.
     private readonly Dictionary<string, ServerEntries> _servers = members
         .Where(member => member.Name.Length > 0)
@@ -48,10 +51,6 @@ internal sealed class ConsulCatalog(
                 .OrderByName(node => node.Record.Name);
         }
     }
-
-    /// <inheritdoc cref="CatalogView.ScanServices"/>
-    internal IEnumerable<Recorded<CatalogService>> ScannedServices =>
-        Records.ScanServices().Concat(ServerServices).Where(service => CanRead(service.Record));
 
     /// <inheritdoc cref="CatalogView.SampleServices"/>
     internal IEnumerable<Recorded<CatalogService>> SampledServices =>
@@ -123,6 +122,17 @@ internal sealed class ConsulCatalog(
         return services.Where(service => CanRead(service.Record));
     }
 
+    /// <summary>
+    /// Like <see cref="CatalogView.ScanServices"/>. With a pair, it may leave out the nodes whose metadata lacks it.
+    /// </summary>
+    internal IEnumerable<Recorded<CatalogService>> ScanServices((string Key, string Value)? nodeMeta)
+    {
+        var stored = nodeMeta is { } pair
+            ? FindCandidates(pair, max: int.MaxValue - 1)!.SelectMany(Records.ScanServices)
+            : Records.ScanServices();
+        return stored.Concat(ServerServices).Where(service => CanRead(service.Record));
+    }
+
     /// <summary>Returns the nodes whose metadata has a pair, or all for null.</summary>
     internal IEnumerable<Recorded<CatalogNode>> NodesWithMeta((string Key, string Value)? meta) =>
         meta is var (key, value)
@@ -144,15 +154,22 @@ internal sealed class ConsulCatalog(
     internal IEnumerable<Recorded<CatalogNode>> NodesWithStatus(CheckStatus status) =>
         FindNodes(Records.ChecksWithStatus(status).Select(check => check.Record.Node));
 
-    /// <summary>Returns the instances of a service, or those with a tag, ordered by node.</summary>
-    internal IEnumerable<Recorded<CatalogService>> InstancesOf(string service, string? tag = null)
+    /// <summary>
+    /// Returns the instances of a service, or those with a tag, ordered by node. With a pair, it may leave out the
+    /// nodes whose metadata lacks it.
+    /// </summary>
+    internal IEnumerable<Recorded<CatalogService>> InstancesOf(
+        string service,
+        string? tag = null,
+        (string Key, string Value)? nodeMeta = null
+    )
     {
         if (!CanRead(AclResource.Service, service))
         {
             return [];
         }
 
-        var instances = tag is null ? Records.Instances(service) : Records.InstancesWithTag(service, tag);
+        var instances = tag is null ? FindInstances(service, nodeMeta) : Records.InstancesWithTag(service, tag);
         if (tag is null && ConsulNames.AreEqual(service, ServerEntries.ServiceName))
         {
             instances = instances.Concat(ServerServices).OrderByName(instance => instance.Record.Node);
@@ -162,10 +179,14 @@ internal sealed class ConsulCatalog(
     }
 
     /// <summary>Returns the instances of a service, each with the checks of its node followed by its own.</summary>
-    internal IEnumerable<ServiceEntry> HealthOf(string service, string? tag = null)
+    internal IEnumerable<ServiceEntry> HealthOf(
+        string service,
+        string? tag = null,
+        (string Key, string Value)? nodeMeta = null
+    )
     {
         foreach (
-            var instances in InstancesOf(service, tag)
+            var instances in InstancesOf(service, tag, nodeMeta)
                 .GroupBy(instance => instance.Record.Node, StringComparer.OrdinalIgnoreCase)
         )
         {
@@ -204,6 +225,26 @@ internal sealed class ConsulCatalog(
             check.Record.ServiceId.Length > 0 ? Records.Service(check.Record.Node, check.Record.ServiceId) : null;
         var described = HealthCheck.From(check, service?.Record.Tags ?? []);
         return MemberLease.Is(check.Record) ? described with { Type = "" } : described;
+    }
+
+    /// <summary>Starts from the nodes with the pair if they are few beside the instances.</summary>
+    private IEnumerable<Recorded<CatalogService>> FindInstances(string service, (string Key, string Value)? nodeMeta) =>
+        nodeMeta is { } pair
+        && Records.CountInstances(service) is >= MinIndexedInstances and var count
+        && FindCandidates(pair, max: (int)(count / 2)) is { } nodes
+            ? nodes.SelectMany(node => Records.InstancesOn(node, service))
+            : Records.Instances(service);
+
+    /// <summary>
+    /// Returns the names of the nodes that may have a pair, in order, or null if there are more than
+    /// <paramref name="max"/>. No index has the metadata of the servers.
+    /// </summary>
+    private IEnumerable<string>? FindCandidates((string Key, string Value) pair, int max)
+    {
+        string[] names = [.. Records.NodesWithMeta(pair.Key, pair.Value).Take(max + 1).Select(n => n.Record.Name)];
+        return names.Length > max
+            ? null
+            : names.Concat(_servers.Keys).DistinctBy(CatalogView.Fold).OrderByName(name => name);
     }
 
     /// <summary>Returns some stored nodes and those of the servers, whose entries no index has.</summary>

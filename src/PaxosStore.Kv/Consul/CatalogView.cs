@@ -358,6 +358,10 @@ public sealed class CatalogView(KvView view, CatalogIndex? index = null)
             );
     }
 
+    /// <summary>Returns the number of instances of a service, without reading them.</summary>
+    public long CountInstances(string service) =>
+        view.Reader.CountUnder(CatalogKeys.Of(CatalogKeys.Instances, service));
+
     /// <summary>Returns the instances of a service on one node.</summary>
     public IEnumerable<Recorded<CatalogService>> InstancesOn(string node, string service)
     {

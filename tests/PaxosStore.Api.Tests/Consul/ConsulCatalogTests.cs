@@ -171,6 +171,45 @@ public class ConsulCatalogTests
         }
     }
 
+    /// <summary>The index serves only large catalogs, which the comparison with Consul does not build.</summary>
+    [Fact]
+    public async Task Node_metadata_selects_its_records_through_the_index()
+    {
+        await using var host = await ConsulHost.StartAsync();
+        using var client = new HttpClient { BaseAddress = host.Address };
+        for (var node = 0; node < 80; node++)
+        {
+            await RegisterAsync(node, rack: node % 20);
+        }
+
+        Assert.Equal(["H27", "H47", "H67", "H7"], await ListAsync("catalog/service/web"));
+        await RegisterAsync(47, rack: 8);
+        await RegisterAsync(10, rack: 7);
+
+        string[] moved = ["H10", "H27", "H67", "H7"];
+        Assert.Equal(moved, await ListAsync("catalog/service/web"));
+        Assert.Equal(moved, await ListAsync("health/checks/web"));
+        var (health, _) = await GetAsync(client, "health/service/web?node-meta=rack:7");
+        Assert.Equal(moved, health.AsArray().Select(entry => (string?)entry!["Node"]!["Node"]));
+        var (services, _) = await GetAsync(client, "catalog/services?node-meta=rack:7");
+        Assert.Equal("""{"web":["t10","t27","t67","t7"]}""", services.ToJsonString());
+        var (everywhere, _) = await GetAsync(client, "catalog/service/web?node-meta=site:a");
+        Assert.Equal(80, everywhere.AsArray().Count);
+
+        Task RegisterAsync(int node, int rack) =>
+            PutAsync(
+                client,
+                "catalog/register",
+                $$"""
+                {"Node":"H{{node}}","Address":"10.0.0.{{node}}","NodeMeta":{"rack":"{{rack}}","site":"a"},
+                 "Service":{"Service":"web","Tags":["t{{node}}"]},"Check":{"Name":"up","ServiceID":"web"} }
+                """
+            );
+
+        async Task<IEnumerable<string?>> ListAsync(string path) =>
+            (await GetAsync(client, $"{path}?node-meta=rack:7")).Body.AsArray().Select(row => (string?)row!["Node"]);
+    }
+
     private static async Task PutAsync(HttpClient client, string path, string body)
     {
         using var content = new StringContent(body);

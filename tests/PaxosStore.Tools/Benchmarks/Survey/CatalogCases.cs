@@ -11,7 +11,8 @@ internal static class CatalogCases
 {
     private const int BlockedQueries = 200;
 
-    // Each node has an instance of "web", and a hundredth of those have the tag z7. Three nodes also have "db".
+    // Each node has an instance of "web", and a hundredth of those have the tag z7 and are in rack 7. Three nodes also
+    // have "db".
     private static readonly string[] LinearPaths =
     [
         "health/service/web?passing",
@@ -22,6 +23,17 @@ internal static class CatalogCases
         "catalog/service/web?tag=z7",
         "catalog/nodes",
         "catalog/nodes?filter=Node==n7",
+        "catalog/nodes?node-meta=rack:7",
+        "catalog/services?node-meta=rack:7",
+        "catalog/services?filter=ServicePort==81",
+        "catalog/service/web?node-meta=rack:7",
+        "catalog/service/web?filter=Node==n7",
+        "health/service/web?node-meta=rack:7",
+        "health/service/web?filter=Node.Node==n7",
+        "health/checks/web?node-meta=rack:7",
+        "health/checks/web?filter=Node==n7",
+        "health/state/any?node-meta=rack:7",
+        "health/state/passing?filter=Node==n7",
     ];
 
     private static readonly string[] FlatPaths =
@@ -32,7 +44,6 @@ internal static class CatalogCases
         "health/node/n7",
         "catalog/services",
         "catalog/node/n7",
-        "catalog/nodes?node-meta=rack:7",
         "catalog/datacenters",
         "agent/self",
         "status/leader",
@@ -166,6 +177,7 @@ internal static class CatalogCases
             {
                 Node = $"n{node}",
                 Address = $"10.1.{node / 256}.{node % 256}",
+                NodeMeta = new Dictionary<string, string> { ["rack"] = $"{node % 100}" },
                 Service = new
                 {
                     ID = service,
