@@ -12,7 +12,11 @@ internal sealed class Comparison(string[] systems, Load[] loads, int valueBytes,
     // The runtime optimizes a method in stages, and each stage needs new calls.
     private const int WarmUpPasses = 4;
 
+    // Each deploy passes through this time, in which the runtime has not optimized the code yet.
+    private static readonly TimeSpan ColdTime = TimeSpan.FromSeconds(20);
+
     private readonly List<Row> _rows = [];
+    private readonly Load _coldLoad = new("put", loads.Max(load => load.Callers)) { IsCold = true };
 
     public async Task RunRoundAsync()
     {
@@ -65,7 +69,8 @@ internal sealed class Comparison(string[] systems, Load[] loads, int valueBytes,
     {
         // The first load writes the keys that the readers need, and the runtime optimizes the code during the others.
         var leader = await FindLeaderAsync(members);
-        await leader.RunAsync(new Load("put", loads.Max(load => load.Callers)), valueBytes, TimeSpan.Zero);
+        await leader.RunAsync(_coldLoad, valueBytes, TimeSpan.Zero);
+        await MeasureAsync(_coldLoad, ColdTime);
         foreach (var load in Enumerable.Repeat(loads, WarmUpPasses).SelectMany(pass => pass))
         {
             await leader.RunAsync(load, valueBytes, warmUp / WarmUpPasses / loads.Length);
@@ -74,15 +79,20 @@ internal sealed class Comparison(string[] systems, Load[] loads, int valueBytes,
         leader = await FindLeaderAsync(members);
         foreach (var load in loads)
         {
+            await MeasureAsync(load, duration);
+        }
+
+        async Task MeasureAsync(Load load, TimeSpan time)
+        {
             var before = members.Sum(member => member.CpuTime.TotalMicroseconds);
-            var (calls, seconds, bytes) = await leader.RunAsync(load, valueBytes, duration);
+            var (calls, seconds, bytes) = await leader.RunAsync(load, valueBytes, time);
             var cpu = members.Sum(member => member.CpuTime.TotalMicroseconds) - before;
             _rows.Add(new Row(system, load, calls / seconds, cpu / calls, (double)bytes / calls));
         }
     }
 
     private Table<Load> CreateTable(string heading, string format, Func<Row, double> figure) =>
-        systems.Aggregate(new Table<Load>(heading, loads), (table, system) =>
+        systems.Aggregate(new Table<Load>(heading, [_coldLoad, .. loads]), (table, system) =>
             table.Add(system, format, load => Median(system, load, figure))
         );
 

@@ -10,6 +10,9 @@ internal sealed record Load(string Operation, int Callers)
 {
     public const int KeyBytes = 16;
 
+    /// <summary>Gets whether the load runs right after the start, without a warm-up.</summary>
+    public bool IsCold { get; init; }
+
     /// <exception cref="FormatException">The text names no load.</exception>
     public static Load Parse(string text) =>
         text.Split(':') is [var operation and ("put" or "get" or "get-serializable"), var number]
@@ -30,7 +33,7 @@ internal sealed record Load(string Operation, int Callers)
         return (await Task.WhenAll(callers)).Sum();
     }
 
-    public override string ToString() => $"{Operation}:{Callers}";
+    public override string ToString() => $"{Operation}:{Callers}{(IsCold ? ", cold" : "")}";
 
     private async Task<long> CallAsync(IStore store, int caller, int valueBytes, long end)
     {

@@ -40,8 +40,8 @@ internal static class BenchCommand
           zookeeper  getData, setData, multi (a check and two setData), create (sequential). Each client has its own
                      session and znode.
 
-        In these two profiles the everyday rows come first: the start, an idle cluster, 20 writes per second, and the
-        first seconds at full speed.
+        In these two profiles the everyday rows come first: the start, an idle cluster with a lease, 20 writes per
+        second, and the first seconds at full speed.
 
         Each client waits for a reply before it sends its next request. The load generator shares the machine with the
         servers, so trust the ratios and the CPU time.
@@ -65,6 +65,7 @@ internal static class BenchCommand
               compact, renew leases and send a backup. Then a follower restarts after kill -9. Beside etcd only.
             growth: one member loads keys with values of 300 bytes, compacts, overwrites some, and restarts after a
               quiet time: first with a tenth of the keys, then with all. Beside etcd only.
+            patroni: the CPU time and the writes of three members under three Patroni nodes, beside the same on etcd.
             projections: Akka's queries by tag and over all events, beside Akka.Persistence.Sql on PostgreSQL.
             survey: the CPU time of each kind of request, at a small and a large size. Its --loads are interfaces
               (etcd, http, consul, zookeeper, paxosctl, dotnet) or their parts, such as etcd:watches.
@@ -79,6 +80,7 @@ internal static class BenchCommand
             "zones",
             "kubernetes",
             "growth",
+            "patroni",
             "projections",
             "survey",
             "takeover",
@@ -141,6 +143,9 @@ internal static class BenchCommand
                 case "downing":
                     AllowOnly(loads);
                     return await DowningBenchmark.RunAsync(parsed.GetValue(loads));
+                case "patroni":
+                    AllowOnly(rounds);
+                    return await PatroniBenchmark.RunAsync(parsed.GetValue(rounds)!.Value);
                 case "projections":
                     AllowOnly(rounds);
                     return await ProjectionBenchmark.RunAsync(parsed.GetValue(rounds)!.Value);

@@ -35,6 +35,9 @@ internal abstract class ClientApi
     /// <summary>Returns whether the member is the leader.</summary>
     public abstract Task<bool> IsLeaderAsync(MemberPlan member);
 
+    /// <summary>Takes a lease or a session of 30 s, and renews it at each tick until the timer is disposed.</summary>
+    public abstract Task HoldLeaseAsync(int port, PeriodicTimer renewals);
+
     /// <summary>Creates the users of <see cref="Security"/>, and enables authentication.</summary>
     public virtual Task AddUsersAsync(int port) => Task.CompletedTask;
 

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Text.Json.Nodes;
 
 namespace PaxosStore.Tools.Benchmarks;
 
@@ -25,6 +26,27 @@ internal sealed class ConsulApi : ClientApi
     {
         using var http = CreateClient(member.ClientPort);
         return (await http.GetStringAsync("status/leader")).Trim() == $"\"127.0.0.1:{member.AdvertisedPeerPort}\"";
+    }
+
+    public override async Task HoldLeaseAsync(int port, PeriodicTimer renewals)
+    {
+        using var http = CreateClient(port);
+
+        // A Consul that has just started may not have registered the check of its node yet.
+        var session = JsonNode.Parse(await PutAsync("session/create", """{"TTL":"30s","NodeChecks":[]}"""))!["ID"];
+        while (await renewals.WaitForNextTickAsync())
+        {
+            await PutAsync($"session/renew/{session}");
+        }
+
+        await PutAsync($"session/destroy/{session}");
+
+        async Task<string> PutAsync(string path, string body = "")
+        {
+            using var content = new StringContent(body);
+            using var response = await http.PutAsync(path, content);
+            return await response.EnsureSuccessStatusCode().Content.ReadAsStringAsync();
+        }
     }
 
     public override IClients CreateClients(Load load, int[] ports) => new Clients(load, ports);

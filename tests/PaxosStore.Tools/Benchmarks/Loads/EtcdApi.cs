@@ -40,6 +40,23 @@ internal sealed class EtcdApi(Security? security, int keys = 10_000, int valueBy
         return status.Leader == status.Header.MemberId;
     }
 
+    public override async Task HoldLeaseAsync(int port, PeriodicTimer renewals)
+    {
+        using var connection = new EtcdConnection(port, security);
+        var lease = await connection.Lease.LeaseGrantAsync(new LeaseGrantRequest { TTL = 30 }, deadline: Deadline);
+        using var stream = connection.Lease.LeaseKeepAlive();
+        while (await renewals.WaitForNextTickAsync())
+        {
+            await stream.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = lease.ID });
+            if (!await stream.ResponseStream.MoveNext().WaitAsync(Timeout) || stream.ResponseStream.Current.TTL <= 0)
+            {
+                throw new InvalidOperationException("the lease has ended");
+            }
+        }
+
+        await connection.Lease.LeaseRevokeAsync(new LeaseRevokeRequest { ID = lease.ID }, deadline: Deadline);
+    }
+
     public override async Task AddUsersAsync(int port)
     {
         if (security is null)

@@ -25,6 +25,18 @@ internal sealed class ZooKeeperApi : ClientApi
         return (await reader.ReadToEndAsync(timeout.Token)).Contains("Mode: leader", StringComparison.Ordinal);
     }
 
+    public override async Task HoldLeaseAsync(int port, PeriodicTimer renewals)
+    {
+        using var session = new Session(port);
+        await session.ConnectAsync().WaitAsync(Timeout);
+        while (await renewals.WaitForNextTickAsync())
+        {
+            await session.SendAsync("getData").AsTask().WaitAsync(Timeout);
+        }
+
+        await session.CloseAsync().WaitAsync(Timeout);
+    }
+
     public override IClients CreateClients(Load load, int[] ports) => new Clients(load, ports);
 
     private static async Task OpenAndCloseSessionAsync(int port)

@@ -9,10 +9,13 @@ internal static class EverydayRows
     private static readonly TimeSpan Settling = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan Duration = TimeSpan.FromSeconds(3);
 
+    // The idle row lasts from the middle of one such interval to that of the next, so it has exactly one renewal.
+    private static readonly TimeSpan RenewalInterval = TimeSpan.FromSeconds(10);
+
     private static readonly Row[] Rows =
     [
         new("start, CPU s", sample => sample.StartCpuSeconds),
-        new("idle, % of a core", sample => sample.IdleCpuShare * 100),
+        new("idle with a lease, % of a core", sample => sample.IdleCpuShare * 100),
         new("idle, private MB", sample => sample.Idle.PrivateBytes / 1e6),
         new("idle, resident MB", sample => sample.Idle.ResidentBytes / 1e6),
         new("20 writes per s, % of a core", sample => sample.Light.CpuMicroseconds * sample.Light.PerSecond / 1e4),
@@ -24,19 +27,25 @@ internal static class EverydayRows
     public static async Task MeasureAsync(
         StoreSystem system,
         BenchmarkCluster cluster,
+        ClientApi api,
         LoadMeter meter,
         string write,
         Results results
     )
     {
         var started = cluster.ReadUsage();
-        await Task.Delay(Settling);
+        await Task.Delay(Settling - (RenewalInterval / 2));
+        using var renewals = new PeriodicTimer(RenewalInterval);
+        var holding = api.HoldLeaseAsync(cluster.Members[0].ClientPort, renewals);
+        await Task.Delay(RenewalInterval / 2);
         var settled = cluster.ReadUsage();
-        await Task.Delay(Duration);
+        await Task.Delay(RenewalInterval);
         var idle = cluster.ReadUsage();
+        renewals.Dispose();
+        await holding;
         var load = new Load(write, Clients: 1, Placement.Follower) { Pause = TimeSpan.FromMilliseconds(50) };
         var light = await meter.RunAsync(load, Duration);
-        var idleShare = (idle.CpuSeconds - settled.CpuSeconds) / Duration.TotalSeconds;
+        var idleShare = (idle.CpuSeconds - settled.CpuSeconds) / RenewalInterval.TotalSeconds;
         results.Add(system, Name, new EverydaySample(started.CpuSeconds, idleShare, idle, light));
     }
 

@@ -81,7 +81,7 @@ internal sealed class ThreeMemberProfile : IProfile
             new(cluster, _api, error => results.AddError($"{system.Name}, {phase}, {error}"));
 
         await cluster.StartAsync();
-        await EverydayRows.MeasureAsync(system, cluster, Meter("everyday"), _cold[0].Operation, results);
+        await EverydayRows.MeasureAsync(system, cluster, _api, Meter("everyday"), _cold[0].Operation, results);
         foreach (var load in _cold)
         {
             results.Add(system, ColdRow(load), await Meter("cold").RunAsync(load, _duration));
