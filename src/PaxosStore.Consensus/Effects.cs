@@ -111,7 +111,7 @@ public sealed class Effects
     public StopReason Stop { get; internal set; }
 
     /// <summary>Gets a peer's request for values that are only in the journal, or null.</summary>
-    internal (MemberId Peer, Slot First, Slot Last)? FetchFromJournal { get; set; }
+    internal (MemberId Peer, Slot First, Slot Last, int MaxBytes)? FetchFromJournal { get; set; }
 
     /// <summary>Gets the next piece of a snapshot to store, or null.</summary>
     internal SnapshotPiece? PieceToStore { get; set; }

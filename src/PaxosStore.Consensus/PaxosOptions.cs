@@ -23,7 +23,7 @@ public sealed record PaxosOptions
 
     /// <summary>
     /// Number of bytes in flight at which a sender waits: a leader's values that are not chosen, its values that one
-    /// member has not answered, and one answer to a <see cref="Prepare"/>.
+    /// member has not answered, and one answer to a <see cref="Prepare"/> or a <see cref="Fetch"/>.
     /// </summary>
     public int PipelineBytes { get; init; } = 8 << 20;
 
@@ -67,7 +67,7 @@ public sealed record PaxosOptions
     /// <summary>Maximum number of read confirmation rounds in flight. Further reads share the next round.</summary>
     public int ReadRounds { get; init; } = 2;
 
-    /// <summary>Maximum number of bytes of entries in one message (parts of promises, catch-up).</summary>
+    /// <summary>Maximum number of bytes of entries in one message, unless a learner asks for more.</summary>
     public int MessageBytes { get; init; } = 1 << 20;
 
     /// <summary>

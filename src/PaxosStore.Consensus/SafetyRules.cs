@@ -154,6 +154,18 @@ internal class SafetyRules
     /// </summary>
     public virtual bool StopwatchRuns(Slot chosen, Slot ownFirst) => chosen >= ownFirst;
 
+    /// <summary>
+    /// A leader credits idle time only if its first own slot directly follows the idle one. A slot between them already
+    /// holds that time, or a renewal that came after it.
+    /// </summary>
+    public virtual bool MayCredit(Slot idleAfter, Slot ownFirst) => idleAfter.Next == ownFirst;
+
+    /// <summary>
+    /// The credit follows the leader's first value only if that is empty. It would shorten a lease that the value
+    /// renews.
+    /// </summary>
+    public virtual bool CreditFollows(Value first) => first.Commands.IsEmpty;
+
     /// <summary>Only the first value of a ballot higher than all before it starts a run.</summary>
     public virtual bool StartsRun(Ballot value, Ballot highest) => value > highest;
 

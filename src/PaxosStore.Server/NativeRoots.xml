@@ -17,6 +17,7 @@
       <Type Name="PaxosStore.Node.Hosting.AkkaLogger" Dynamic="Required All" />
       <Type Name="PaxosStore.Node.Hosting.DiskThreadConfigurator" Dynamic="Required All" />
       <Type Name="PaxosStore.Node.Hosting.InlineExecutorConfigurator" Dynamic="Required All" />
+      <Type Name="PaxosStore.Node.Hosting.TickScheduler" Dynamic="Required All" />
       <Type Name="PaxosStore.Node.Network.Wire.JoinAnswer" Dynamic="Required All" />
       <Type Name="PaxosStore.Node.Network.Wire.JoinRequest" Dynamic="Required All" />
       <Type Name="PaxosStore.Node.Disk.Journal.FileJournal" Dynamic="Required All" />

@@ -4,6 +4,8 @@ namespace PaxosStore.Node.Tests;
 
 public sealed class SharedTickTests : IDisposable
 {
+    private static readonly TimeSpan Limit = TimeSpan.FromSeconds(30);
+
     private readonly FakeTimeProvider _time = new();
     private readonly List<string> _calls = [];
     private readonly SharedTick _tick;
@@ -47,6 +49,33 @@ public sealed class SharedTickTests : IDisposable
         AdvanceTo(500);
 
         Assert.Equal("changed 150", Assert.Single(_calls));
+    }
+
+    [Fact]
+    public async Task A_timer_that_blocks_delays_no_light_work()
+    {
+        var interval = TimeSpan.FromMilliseconds(10);
+        using var tick = new SharedTick(interval);
+        var isBlocked = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var ranMeanwhile = new TaskCompletionSource<string?>(TaskCreationOptions.RunContinuationsAsynchronously);
+        await using var blocking = tick.CreateTimer(_ => Block(), null, interval, interval);
+        await isBlocked.Task.WaitAsync(Limit);
+
+        using var light = SharedTick.RunLightly(
+            tick,
+            () => ranMeanwhile.TrySetResult(Thread.CurrentThread.Name),
+            interval
+        );
+
+        Assert.Equal("tick", await ranMeanwhile.Task.WaitAsync(Limit));
+
+        void Block()
+        {
+            if (isBlocked.TrySetResult())
+            {
+                ranMeanwhile.Task.Wait(2 * Limit);
+            }
+        }
     }
 
     private ITimer Start(string name, int periodMs)

@@ -5,6 +5,7 @@ using Microsoft.Extensions.Logging;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Platform;
 
 namespace PaxosStore.Api.Common;
 
@@ -61,9 +62,7 @@ internal sealed class RestoreMonitor(IKvStore store, TimeProvider time, ILogger<
             // request has been answered yet, so no client can have cached older data.
             var isFirst = !_hasState;
             _hasState = true;
-            var last = store.View.Cluster.Timeline.LastOrDefault(happened =>
-                happened.Kind is ClusterEventKind.Restored or ClusterEventKind.Retired
-            );
+            var last = FindLast();
             if (last is null || last == _last)
             {
                 return;
@@ -83,13 +82,23 @@ internal sealed class RestoreMonitor(IKvStore store, TimeProvider time, ILogger<
 
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
-        using var timer = new PeriodicTimer(Interval, time);
-        using var stop = stoppingToken.Register(timer.Dispose);
-        while (await timer.WaitForNextTickAsync(CancellationToken.None))
+        using var timer = SharedTick.RunLightly(time, CheckIfChanged, Interval);
+        await Task.Delay(Timeout.Infinite, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    /// <summary>Wakes the thread pool only for a change. Closing all connections must not delay a heartbeat.</summary>
+    private void CheckIfChanged()
+    {
+        if (store.HasState && (!_hasState || (FindLast() is { } last && last != _last)))
         {
-            Check();
+            ThreadPool.QueueUserWorkItem(_ => Check());
         }
     }
+
+    private ClusterEvent? FindLast() =>
+        store.View.Cluster.Timeline.LastOrDefault(happened =>
+            happened.Kind is ClusterEventKind.Restored or ClusterEventKind.Retired
+        );
 
     /// <summary>A client's connection on any port.</summary>
     internal sealed class Connection(ConnectionContext context)

@@ -4,6 +4,7 @@ using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Options;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Platform;
 
 namespace PaxosStore.Api.Common;
 
@@ -42,7 +43,7 @@ internal sealed class OutageMonitor : IDisposable
     private readonly IKvStore _store;
     private readonly TimeProvider _time;
     private readonly TimeSpan _leaderLossGrace;
-    private readonly ITimer _timer;
+    private readonly IDisposable _timer;
     private CancellationTokenSource _leaderLost = new();
     private CancellationTokenSource _outOfService = new();
     private Task _electionPoll = Task.CompletedTask;
@@ -56,7 +57,7 @@ internal sealed class OutageMonitor : IDisposable
         _leaderLossGrace = options.Value.LeaderLossGrace;
         _hadLeaderAt = _servedAt = time.GetTimestamp();
         var period = TimeSpan.FromMilliseconds(Math.Clamp(_leaderLossGrace.TotalMilliseconds / 6, 10, MaxPeriodMs));
-        _timer = time.CreateTimer(_ => Check(), null, period, period);
+        _timer = SharedTick.RunLightly(time, Check, period);
     }
 
     /// <summary>
@@ -162,7 +163,8 @@ internal sealed class OutageMonitor : IDisposable
         }
         else
         {
-            Interlocked.Exchange(ref _outOfService, new()).Cancel();
+            // The streams end on the thread pool, and not on the thread that sends the heartbeats.
+            _ = Interlocked.Exchange(ref _outOfService, new()).CancelAsync();
         }
     }
 
@@ -170,7 +172,7 @@ internal sealed class OutageMonitor : IDisposable
     {
         // etcd's Go client gives up a watch that ends with "no leader", so use that error only where etcd would.
         var outage = _store.Outage;
-        var hasLeader = outage is Outage.Lagging or Outage.Repairing || _store.Status.LeaderId != 0;
+        var hasLeader = outage is Outage.Lagging or Outage.Repairing || _store.HasLeader;
         var now = _time.GetTimestamp();
         lock (_gate)
         {

@@ -145,14 +145,14 @@ internal sealed class AcceptorLog
         _configurations.RemoveBefore(Chosen.Next);
     }
 
-    /// <summary>Returns as many values of consecutive slots as fit in one message.</summary>
-    public ImmutableArray<Value> Values(Slot from, Slot last) => Values(from, last, _ => true);
+    /// <summary>Returns as many values of consecutive slots as fit in that size, and at least one.</summary>
+    public ImmutableArray<Value> Values(Slot from, Slot last, int maxBytes) => Values(from, last, maxBytes, _ => true);
 
     /// <summary>
     /// Returns as many consecutive votes of one ballot as fit in one message and the learner's window.
     /// </summary>
     public ImmutableArray<Value> Votes(Slot from, Ballot ballot) =>
-        Values(from, from + (_options.LearnerWindow - 1), held => held == ballot);
+        Values(from, from + (_options.LearnerWindow - 1), _options.MessageBytes, held => held == ballot);
 
     /// <summary>Returns, in order, the messages to replay to the learner at startup.</summary>
     /// <exception cref="InvariantViolationException">A chosen value is missing from the journal.</exception>
@@ -161,7 +161,7 @@ internal sealed class AcceptorLog
         var chosen = _rules.ChosenAtStart(Chosen, Last);
         for (var slot = learned.Next; slot <= chosen; )
         {
-            var values = Values(slot, chosen);
+            var values = Values(slot, chosen, _options.MessageBytes);
             ThrowUnless(!values.IsEmpty, $"the journal says slots ≤ {chosen} are chosen but holds nothing for {slot}");
             yield return new Entries(slot, values, chosen);
             slot += values.Length;
@@ -189,7 +189,7 @@ internal sealed class AcceptorLog
         }
     }
 
-    private ImmutableArray<Value> Values(Slot from, Slot last, Func<Ballot, bool> counts)
+    private ImmutableArray<Value> Values(Slot from, Slot last, int maxBytes, Func<Ballot, bool> counts)
     {
         var values = ImmutableArray.CreateBuilder<Value>();
         var size = 0;
@@ -199,7 +199,7 @@ internal sealed class AcceptorLog
             slot = slot.Next
         )
         {
-            if (values.Count > 0 && size + value.Size > _options.MessageBytes)
+            if (values.Count > 0 && size + value.Size > maxBytes)
             {
                 break;
             }

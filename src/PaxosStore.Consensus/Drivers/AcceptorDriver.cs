@@ -147,9 +147,9 @@ public sealed class AcceptorDriver : RoleDriver
             return;
         }
 
-        if (effects.FetchFromJournal is var (peer, first, last))
+        if (effects.FetchFromJournal is var (peer, first, last, maxBytes))
         {
-            Output.EntriesToServe = _index.Locate(peer, first, last, Acceptor.Chosen, _options.MessageBytes);
+            Output.EntriesToServe = _index.Locate(peer, first, last, Acceptor.Chosen, maxBytes);
         }
 
         _queue.Add(effects.Records, effects.AfterDurable);

@@ -8,18 +8,17 @@ namespace PaxosStore.Consensus;
 /// </summary>
 internal sealed class SnapshotFetch(PaxosOptions options)
 {
-    private const int MaxWindowPieces = 16;
     private const int MaxRetries = 2;
 
     // The pieces that were requested, and those that have arrived but are not stored yet. Invariant: all their indexes
-    // are at least _next and below _next + _window.
-    private readonly HashSet<int> _requested = [];
+    // are at least _next and below _next plus the largest window. A request is kept with its time.
+    private readonly Dictionary<int, TimeSpan> _requested = [];
     private readonly Dictionary<int, SnapshotPiece> _received = [];
 
     private MemberId _from;
     private Slot _above;
     private SnapshotPiece? _first;
-    private int _window = 1;
+    private FetchWindow? _window;
     private int _next;
     private int _retriesLeft;
     private PendingReply? _request;
@@ -58,13 +57,16 @@ internal sealed class SnapshotFetch(PaxosOptions options)
                 return;
             }
 
-            // This is the first piece of another snapshot, so start over. Keep at most half of PipelineBytes in flight,
-            // so that the leader's new values can still use the link.
+            // This is the first piece of another snapshot, so start over.
             Reset();
             _first = piece with { Data = default };
-            _window = Math.Clamp(options.PipelineBytes / 2 / Math.Max(piece.Data.Length, 1), 1, MaxWindowPieces);
+            _window = new FetchWindow(options, piece.Data.Length);
         }
-        else if (!_requested.Remove(piece.Index))
+        else if (_requested.Remove(piece.Index, out var requestedAt))
+        {
+            _window!.OnReply(now - requestedAt);
+        }
+        else
         {
             return;
         }
@@ -154,7 +156,7 @@ internal sealed class SnapshotFetch(PaxosOptions options)
         _requested.Clear();
         _received.Clear();
         _first = null;
-        _window = 1;
+        _window = null;
         _next = 0;
         _retriesLeft = 0;
         _request = null;
@@ -168,10 +170,10 @@ internal sealed class SnapshotFetch(PaxosOptions options)
             effects.PieceToStore = _storing;
         }
 
-        var end = Math.Min(_next + _window, _first?.Count ?? 1);
+        var end = Math.Min(_next + (_window?.Pieces ?? 1), _first?.Count ?? 1);
         for (var index = _next; index < end; index++)
         {
-            if (!_received.ContainsKey(index) && _requested.Add(index))
+            if (!_received.ContainsKey(index) && _requested.TryAdd(index, now))
             {
                 var request = new SnapshotRequest(_above, _first?.Base.Through ?? Slot.Zero, index);
                 effects.Send(_from, Role.Acceptor, request);

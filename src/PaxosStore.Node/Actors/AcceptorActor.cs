@@ -70,7 +70,7 @@ internal sealed class AcceptorActor(
                 routes.WarnOfOtherCluster(m, log);
                 break;
             case Tick:
-                Perform(rules.Tick(clock.Now));
+                Perform(rules.Tick(clock.Now), isBookkeeping: true);
                 break;
             case DeleteMessagesSuccess m:
                 Perform(rules.OnDeleted(m.ToSequenceNr, error: null, clock.Elapsed));
@@ -95,11 +95,11 @@ internal sealed class AcceptorActor(
     protected override void OnRecoveryFailure(Exception reason, object? message = null) =>
         _supervisor.Tell(MemberFailures.JournalUnreadable(reason));
 
-    private void Perform(AcceptorEffects effects)
+    private void Perform(AcceptorEffects effects, bool isBookkeeping = false)
     {
         // A stop records the last write, which must cover every vote that has left.
         facts.Publish(rules.Facts);
-        routes.Send(effects.Messages, Role.Acceptor);
+        routes.Send(effects.Messages, Role.Acceptor, mayWait: isBookkeeping);
 
         var work = rules.TakeJournalWork(clock.Elapsed);
         facts.Publish(rules.Facts);

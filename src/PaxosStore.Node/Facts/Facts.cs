@@ -81,6 +81,9 @@ internal sealed record LearnerFacts(SnapshotStatus Snapshots, Task SnapshotWork,
 
     /// <inheritdoc cref="Rules.ChecksumRules.IsNeeded"/>
     public bool IsNeeded { get; init; }
+
+    /// <summary>The elapsed time before which the learner needs no tick, unless a message gives it work.</summary>
+    public TimeSpan IdleUntil { get; init; }
 }
 
 /// <summary>What the guard against a split brain has found out.</summary>

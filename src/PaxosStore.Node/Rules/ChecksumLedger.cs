@@ -75,6 +75,16 @@ internal sealed class ChecksumLedger(MemberId self, TimeSpan interval)
     /// <summary>How long a voter waits for a quorum to confirm it against a voter that differs.</summary>
     public TimeSpan MaxDispute { get; set; } = interval * DisputeIntervals;
 
+    /// <summary>
+    /// The time of the next report, if <see cref="Tick"/> has nothing to do before it; otherwise zero.
+    /// </summary>
+    public TimeSpan IdleUntil =>
+        IsIdle && !_peers.Values.Any(peer => peer.DiffersAt is not null)
+            ? _lastReport!.Value.At + (interval * IdleIntervals)
+            : TimeSpan.Zero;
+
+    private bool IsIdle => MayServe && _lastReport?.Slot == _last;
+
     /// <summary>The reports to send. The caller clears the list.</summary>
     public List<Outgoing> Outbox { get; } = [];
 
@@ -174,8 +184,7 @@ internal sealed class ChecksumLedger(MemberId self, TimeSpan interval)
             CorruptSlot ??= unjudged;
         }
 
-        var isIdle = MayServe && _lastReport?.Slot == _last;
-        if (now - _lastReport?.At < interval * (isIdle ? IdleIntervals : 1))
+        if (now - _lastReport?.At < interval * (IsIdle ? IdleIntervals : 1))
         {
             return;
         }

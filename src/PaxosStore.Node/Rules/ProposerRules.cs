@@ -65,6 +65,7 @@ internal sealed class ProposerRules
     public ProposerEffects AdvanceLogTime(Instant now)
     {
         var applied = _member.Applied;
+        Proposer.ReportsIdleTime = LogTimeTrigger.UsesHeartbeats(applied.View);
         return _logTime.IsDue(Proposer.Chosen, applied.View, applied.At, now.Elapsed)
             ? Step(_member.Self, new Propose(0, []), now)
             : new ProposerEffects([]);

@@ -13,6 +13,12 @@ internal interface IPeerLinks
     /// <summary>Sends a message, or drops it if the link's queue is full. The protocol detects the loss.</summary>
     void Send(IActorRef target, PeerMessage message);
 
+    /// <summary>Like <see cref="Send"/>, but bookkeeping may wait for the link's next write or for a flush.</summary>
+    void SendLater(IActorRef target, PeerMessage message);
+
+    /// <summary>Writes the messages of <see cref="SendLater"/> that still wait.</summary>
+    void Flush();
+
     /// <summary>Counts and logs a frame that has failed its checksum.</summary>
     /// <param name="peer">The sender's peer URL, or its host if the frame came before it had named itself.</param>
     void OnFrameDamaged(string peer);

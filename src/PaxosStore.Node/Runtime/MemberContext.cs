@@ -58,13 +58,10 @@ internal sealed class MemberContext(
     public TimeSpan Elapsed => Clock.Elapsed;
 
     /// <summary>Ticks all roles at once, so that an idle member wakes only once per heartbeat interval.</summary>
-    public ITimer StartTicks()
-    {
-        var interval = Settings.HeartbeatInterval;
-        return Clock.Time.CreateTimer(_ => Routes.TickRoles(), null, interval, interval);
-    }
+    public IDisposable StartTicks() =>
+        SharedTick.RunLightly(Clock.Time, () => Routes.TickRoles(Elapsed), Settings.HeartbeatInterval);
 
-    /// <summary>Creates a timer for a periodic check. In a server, it runs on the <see cref="SharedTick"/>.</summary>
+    /// <summary>Creates a timer for a periodic check. It runs on the <see cref="SharedTick"/>.</summary>
     public PeriodicTimer CreatePeriodicTimer(TimeSpan period) => new(period, Clock.Time);
 
     /// <summary>Returns what a backup of a view records about this cluster.</summary>

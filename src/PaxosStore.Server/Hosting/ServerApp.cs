@@ -29,7 +29,7 @@ internal static class ServerApp
         var builder = WebApplication.CreateEmptyBuilder(
             new WebApplicationOptions { ApplicationName = "PaxosStore.Server" }
         );
-        builder.Services.AddSingleton(_ => new SharedTick(TimeProvider.System, options.Member.HeartbeatInterval));
+        builder.Services.AddSingleton(_ => new SharedTick(options.Member.HeartbeatInterval));
         builder.Services.AddSingleton<TimeProvider>(provider => provider.GetRequiredService<SharedTick>());
         AddLogging(builder.Logging, options.Values);
         builder.AddOtlpExport(options.Member.Name);

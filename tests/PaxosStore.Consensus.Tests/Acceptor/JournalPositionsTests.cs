@@ -88,6 +88,22 @@ public class JournalPositionsTests
         Assert.True(Count<JournalReceipt>() > receipts);
     }
 
+    [Fact]
+    public void A_lost_report_is_repeated_after_the_next_receipt()
+    {
+        var lost = 0;
+        _cluster.Drops = message => message.Message is JournalReport && ++lost <= 6;
+
+        _cluster.Write("only");
+
+        var lastReport = Reports.Last(sent => sent.From == PureCluster.Id(2) && sent.Message.Message is JournalReport);
+        var receipts = Reports.Select(sent => sent.Message.Message).OfType<JournalReceipt>();
+        Assert.Equal(12, lost);
+        Assert.All(receipts.Where(receipt => receipt.Member == PureCluster.Id(2)).TakeLast(2), receipt =>
+            Assert.Equal(((JournalReport)lastReport.Message.Message).Current, receipt.Position)
+        );
+    }
+
     private int Count<T>() => Reports.Count(sent => sent.Message.Message is T);
 
     private void Tell(JournalReceipt receipt) =>

@@ -35,13 +35,28 @@ public sealed class LogTimeTriggerTests
         _trigger.IsDue(new Slot(_slot + lag), _state.View, _appliedAt, Seconds(now));
 
     [Fact]
-    public void Log_time_advances_four_times_a_second_while_leases_exist()
+    public void Below_level_3_log_time_advances_four_times_a_second_while_leases_exist()
     {
+        Assert.False(LogTimeTrigger.UsesHeartbeats(_state.View));
         Assert.False(IsDueAt(0.24));
         Assert.True(IsDueAt(0.25));
         Apply(0.25);
         Assert.False(IsDueAt(0.49));
         Assert.True(IsDueAt(0.5));
+    }
+
+    [Fact]
+    public void The_heartbeats_carry_the_time_of_a_lease_and_a_slot_records_it_every_five_seconds()
+    {
+        var settings = new PublishedSettings(FeatureLevel.Third, FeatureLevel.Third, 0, default);
+        Apply(0, new PublishSettingsCommand(1, settings), new ConfigureCommand([1]));
+        Apply(5, new LeaseGrantCommand(9, 30));
+
+        Assert.True(LogTimeTrigger.UsesHeartbeats(_state.View));
+        Assert.False(IsDueAt(9.99));
+        Assert.True(IsDueAt(10));
+        Apply(35);
+        Assert.False(LogTimeTrigger.UsesHeartbeats(_state.View));
     }
 
     [Fact]

@@ -14,6 +14,12 @@ internal sealed class LoadChecker(Plan plan)
     // The arrival time of each value sent, by receiver. A promise's entries count for each sender.
     private readonly Dictionary<(int To, int PromisedBy, Ballot Ballot, Slot Slot), long> _arrivals = [];
     private readonly Dictionary<(int To, Slot Snapshot, int Index), long> _pieceArrivals = [];
+
+    // The members whose votes fill their memory, so that they cast no more, and the newest data that each has fetched.
+    private readonly HashSet<int> _full = [];
+    private readonly Dictionary<int, (Slot Slot, int Piece)> _fetched = [];
+    private long _gapShrankAt;
+
     private Ballot _ballot;
     private int _elections;
     private long _lastWriteAt;
@@ -31,6 +37,7 @@ internal sealed class LoadChecker(Plan plan)
             throw new ViolationException("unbounded queue", $"{queuedBytes} B wait from n{from + 1} to n{to + 1}");
         }
 
+        RecordCatchUp(to, message, arrival);
         switch (message)
         {
             case Accept m:
@@ -74,6 +81,8 @@ internal sealed class LoadChecker(Plan plan)
     /// </summary>
     public void OnVoted(int node, long unchosenBytes)
     {
+        var isFull = unchosenBytes >= Math.Max(plan.Options.LogMemoryBytes, plan.Options.PipelineBytes);
+        _ = isFull ? _full.Add(node) : _full.Remove(node);
         if (unchosenBytes > plan.Options.LogMemoryBytes + (2 * plan.Options.PipelineBytes))
         {
             throw new ViolationException("unbounded log", $"n{node + 1} can't evict {unchosenBytes} B of votes");
@@ -87,7 +96,7 @@ internal sealed class LoadChecker(Plan plan)
     /// <summary>Checks the run when the load ends.</summary>
     public void Finish()
     {
-        if (_lastWriteAt < plan.FaultsEnd * 3 / 4)
+        if (Math.Max(_lastWriteAt, _gapShrankAt) < plan.FaultsEnd * 3 / 4)
         {
             throw new ViolationException("no progress under load", $"the last write completed at {_lastWriteAt} us");
         }
@@ -100,6 +109,26 @@ internal sealed class LoadChecker(Plan plan)
         if (!ExpectsElection && _elections > 0)
         {
             throw new ViolationException("needless election", $"{_elections} new leaders although none failed");
+        }
+    }
+
+    /// <summary>
+    /// A follower that lags far casts no vote until it has closed its gap, so writes may wait for as long as that
+    /// takes. Without writes the gap does not grow. The wait therefore ends if the follower keeps getting data that it
+    /// lacked.
+    /// </summary>
+    private void RecordCatchUp(int to, Message message, long arrival)
+    {
+        (Slot, int)? reached = message switch
+        {
+            Entries { Values.IsEmpty: false } m => (m.First + m.Values.Length, 0),
+            SnapshotPiece m => (m.Base.Through, m.Index),
+            _ => null,
+        };
+        if (reached?.CompareTo(_fetched.GetValueOrDefault(to)) > 0)
+        {
+            _fetched[to] = reached.Value;
+            _gapShrankAt = _full.Contains(to) ? Math.Max(_gapShrankAt, arrival) : _gapShrankAt;
         }
     }
 

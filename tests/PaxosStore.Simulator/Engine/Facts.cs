@@ -127,7 +127,8 @@ internal sealed class ObservedMember
 /// <summary>
 /// Compares log time with true time. Between two slots, log time must not advance faster than the fastest clock,
 /// measured from when the first slot is proposed until the second is chosen. Otherwise a lease renewed in the first
-/// slot could expire early. The check treats every value as a renewal.
+/// slot could expire early. The check treats every value as a renewal, except the empty one with which a leader
+/// begins: the idle time of its predecessor follows that one.
 /// </summary>
 internal sealed class ClockCheck(Plan plan)
 {
@@ -141,6 +142,7 @@ internal sealed class ClockCheck(Plan plan)
         .Max();
 
     private double _bound = double.MaxValue;
+    private Ballot _highest;
 
     public void Applied(ChosenValue delivered, long proposedAt, long now)
     {
@@ -160,7 +162,13 @@ internal sealed class ClockCheck(Plan plan)
             );
         }
 
-        _bound = Math.Min(_bound, micros - (_fastestClock * proposedAt));
+        var ballot = delivered.Value.Ballot;
+        if (!(ballot > _highest && delivered.Value.Commands.IsEmpty))
+        {
+            _bound = Math.Min(_bound, micros - (_fastestClock * proposedAt));
+        }
+
+        _highest = ballot > _highest ? ballot : _highest;
     }
 }
 

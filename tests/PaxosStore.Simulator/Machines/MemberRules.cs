@@ -54,6 +54,9 @@ internal sealed class MemberRules<TFacts>
             measureDisk ?? MeasureEndlessDisk,
             NullLogger.Instance
         );
+
+        // Without a store there are no leases, but the log time is checked all the same.
+        Roles.ProposerDriver.Proposer.ReportsIdleTime = true;
         InjectDefects();
     }
 

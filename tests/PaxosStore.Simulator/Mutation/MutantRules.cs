@@ -102,6 +102,11 @@ internal sealed partial record Mutant
         public override bool StopwatchRuns(Slot chosen, Slot ownFirst) => true;
     }
 
+    private sealed class CreditsAfterAnySlot : SafetyRules
+    {
+        public override bool MayCredit(Slot idleAfter, Slot ownFirst) => true;
+    }
+
     private sealed class EveryRunCounts : SafetyRules
     {
         public override bool StartsRun(Ballot value, Ballot highest) => value != highest;

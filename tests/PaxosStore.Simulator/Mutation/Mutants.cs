@@ -88,6 +88,12 @@ internal sealed partial record Mutant(string Name, int Source, string What, Defe
             "a leader measures time before its first own slot is chosen",
             new StopwatchStartsAtElection()
         ),
+        CreateRuleMutant(
+            "idle-time-counts-twice",
+            12,
+            "a leader credits its predecessor's idle time, although a later slot holds that time",
+            new CreditsAfterAnySlot()
+        ),
         CreateRuleMutant("vote-before-durable", 15, "a vote is sent before it is on disk", new VoteEarly()),
         new(
             "ack-before-chosen",

@@ -73,13 +73,14 @@ internal sealed partial class LostFileMonitor(
 
     private async Task CheckAsync(CancellationToken stopping)
     {
-        if (await UseDiskAsync(directory.IsReplaced, stopping).ConfigureAwait(false))
+        var missing = await UseDiskAsync(() => directory.IsReplaced() ? null : FindMissing(), stopping)
+            .ConfigureAwait(false);
+        if (missing is null)
         {
             await StopAsync(stopping).ConfigureAwait(false);
             return;
         }
 
-        var missing = await UseDiskAsync(FindMissing, stopping).ConfigureAwait(false);
         var database = context.Facts.Database;
         if (database.LostThrough > _seenLostWrite)
         {

@@ -11,6 +11,7 @@ namespace PaxosStore.Node.Network.Transport;
 /// <summary>
 /// Implements the two <see cref="Lanes"/> to each peer. Messages go through Akka.Remote, which has one lane and no
 /// bound on its buffer. An ordered message that would delay heartbeats goes to the connection's data queue instead.
+/// Bookkeeping bypasses Akka.Remote too, which would write each message on its own.
 /// </summary>
 internal sealed class PeerLinks(MemberContext context, ILogger log) : IPeerLinks
 {
@@ -68,6 +69,31 @@ internal sealed class PeerLinks(MemberContext context, ILogger log) : IPeerLinks
         }
     }
 
+    /// <inheritdoc/>
+    public void SendLater(IActorRef target, PeerMessage message)
+    {
+        if (
+            message.Message is JournalReport or JournalReceipt or StateChecksum
+            && GetLink(target.Path.Address).Connection?.TryWriteLater(message.Encode()) == true
+        )
+        {
+            context.Metrics.PeerBytesSent.Add(message.Encode().Length);
+        }
+        else
+        {
+            Send(target, message);
+        }
+    }
+
+    /// <inheritdoc/>
+    public void Flush()
+    {
+        foreach (var (_, link) in _links)
+        {
+            link.Connection?.Flush();
+        }
+    }
+
     /// <summary>Delivers a message from a peer's data queue on the reading thread, which keeps the order.</summary>
     public void Receive(ReadOnlySpan<byte> encoded)
     {
@@ -113,8 +139,13 @@ internal sealed class PeerLinks(MemberContext context, ILogger log) : IPeerLinks
     }
 
     private static Role GetReceiver(Message message) =>
-        Lanes.GetOrderedReceiver(message)
-        ?? throw new InvalidDataException($"{message.GetType().Name} is no ordered message.");
+        message switch
+        {
+            JournalReport or JournalReceipt => Role.Acceptor,
+            StateChecksum => Role.Learner,
+            _ => Lanes.GetOrderedReceiver(message)
+                ?? throw new InvalidDataException($"{message.GetType().Name} is no ordered message."),
+        };
 
     private Link GetLink(Address peer) => _links.GetOrAdd((peer.Host, peer.Port), static _ => new Link());
 

@@ -146,6 +146,8 @@ internal static class Samples
             ("SnapshotGone", new SnapshotGone(new Slot(8))),
             ("ReadBarrier+Watermark", new ReadBarrier(7, new Slot(8), new ChosenUpTo(Ballot, new Slot(7)))),
             ("Confirm+Done", new Confirm(Ballot, 12, new Slot(8), DoneVersion: 4)),
+            ("Fetch+Bytes", new Fetch(new Slot(9), Count: 3, Bytes: 5)),
+            ("Confirm+Idle", new Confirm(Ballot, 12, new Slot(8), Idle: new TimeSpan(5))),
             ("Confirm+RoundTrip", new Confirm(Ballot, 12, new Slot(8), RoundTrip: new TimeSpan(5))),
             ("Confirmed+Durable", new Confirmed(Ballot, 12, new Slot(8), new Slot(7))),
             ("JournalReport", new JournalReport(4, 7, 9)),
