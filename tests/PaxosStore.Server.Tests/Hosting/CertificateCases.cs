@@ -25,6 +25,10 @@ internal static class CertificateCases
 
     private static readonly X509Extension Authority = new X509BasicConstraintsExtension(true, false, 0, true);
     private static readonly X509Extension Unknown = new("1.2.3.4", [5, 0], critical: true);
+    private static readonly X509Extension BothUses = new X509EnhancedKeyUsageExtension(
+        [new Oid("1.3.6.1.5.5.7.3.1"), new Oid("1.3.6.1.5.5.7.3.2")],
+        critical: false
+    );
 
     public static IReadOnlyList<CertificateCase> All { get; } = [.. Anchors(), .. Namesakes(), .. Limits(), .. Forms()];
 
@@ -76,7 +80,10 @@ internal static class CertificateCases
         );
 
         var root = Ca();
-        yield return new("the subject of its CA", null, [Leaf(root, name: root.Name)], [root]);
+        yield return new("the subject of its CA", "a subject of its own", [Leaf(root, name: root.Name)], [root])
+        {
+            DiffersFromEtcd = true,
+        };
         yield return new(
             "the subject of a CA that has not signed",
             Stranger,
@@ -106,10 +113,15 @@ internal static class CertificateCases
         yield return new("any usage", null, [Leaf(root, Uses(AnyUse))], [root]);
         yield return new("only another usage", "extended key usage", [Leaf(root, Uses(EmailUse))], [root]);
         yield return new("an expired certificate", "expired", [Leaf(root, isExpired: true)], [root]);
-        yield return new("an unknown critical extension", "critical extension 1.2.3.4", [Leaf(root, Unknown)], [root]);
+        yield return new("an unknown critical extension", "critical extension", [Leaf(root, Unknown)], [root]);
         yield return Below("a CA for any usage", null, Ca(root, Uses(AnyUse)));
+        var anyUse = Ca(root, Uses(AnyUse));
+        yield return new("named usages below it", "extended key usage", [Leaf(anyUse, BothUses), anyUse], [root])
+        {
+            DiffersFromEtcd = true,
+        };
         yield return Below("a CA for another usage", "extended key usage", Ca(root, Uses(EmailUse)));
-        yield return Below("an expired intermediate", "intermediate CA is expired", Ca(root, isExpired: true));
+        yield return Below("an expired intermediate", "one of its CAs is expired", Ca(root, isExpired: true));
         yield return Below("a CA with an unknown critical extension", "critical extension", Ca(root, Unknown));
         yield return Below("a certificate by a client", "is no CA", Leaf(root, name: "client"));
         var signsData = new X509KeyUsageExtension(X509KeyUsageFlags.DigitalSignature, critical: true);
@@ -129,15 +141,16 @@ internal static class CertificateCases
             [root]
         );
         yield return new("a host outside it", Violation, [Leaf(domain, host: "badexample.test"), domain], [root]);
-        yield return new("a common name outside it", null, [Leaf(domain, name: "app.prod"), domain], [root]);
+        yield return new("a common name outside it", Violation, [Leaf(domain, name: "app.prod"), domain], [root])
+        {
+            DiffersFromEtcd = true,
+        };
         var barred = Ca(root, Constraint(excludes: true, tag: 2, "db.example.test"u8));
         yield return new("an excluded host", Violation, [Leaf(barred, host: "db.example.test"), barred], [root]);
-        yield return new(
-            "a wildcard for it",
-            Violation,
-            [Leaf(barred, Uses(AnyUse), host: "*.example.test"), barred],
-            [root]
-        );
+        yield return new("a wildcard for it", null, [Leaf(barred, host: "*.example.test"), barred], [root])
+        {
+            DiffersFromEtcd = true,
+        };
         var loopback = Ca(root, Constraint(excludes: false, tag: 7, [127, 0, 0, 0, 255, 0, 0, 0]));
         yield return new("an address in the CA's range", null, [Leaf(loopback, Uses(AnyUse)), loopback], [root]);
         yield return Below(
@@ -152,7 +165,7 @@ internal static class CertificateCases
 
     private static IEnumerable<CertificateCase> Forms()
     {
-        // With any usage, the runtime refuses the certificate, and our own search verifies its signature.
+        // With any usage, the runtime's first answer is a refusal, so these take the second question.
         var rsa = RSA.Create(2048);
         var root = new Issued($"{Guid.NewGuid()}", Issuer: null, [Authority]) { Key = rsa };
         var forger = new Issued(root.Name, Issuer: null, [Authority]) { Key = RSA.Create(2048) };

@@ -70,7 +70,7 @@ public sealed class TlsMaterial
     internal void OnAdmitted(X509Certificate2[] path)
     {
         var known = Intermediates.Concat(Authorities ?? []);
-        if (path.Skip(1).SkipLast(1).Any(link => !known.Any(own => PathSearch.AreSame(own, link))))
+        if (path.Skip(1).SkipLast(1).Any(link => !known.Any(own => ChainCheck.AreSame(own, link))))
         {
             _needsClientsIntermediates = true;
         }
