@@ -24,7 +24,8 @@ Weakening[] weakenings =
     new("if vote.slot < |s.log| then s.stored", "if vote.slot <= |s.log| then s.stored", "StepKeepsVotesValid"),
     new("2 * |members * voters| > |voters|", "2 * |members * voters| >= |voters|", "QuorumsOverlap"),
     new("IsQuorum(VotedIn(s.votes, voters, ballot, leader.chosen), voters)", "true", "StepKeepsLogsInOrder"),
-    new("=>\n      slot < |s.log| &&", "=> slot < |s.log| ==>", "MembersAgree"),
+    new("      && slot < leader.chosen\n", "", "MembersAgree"),
+    new("&& leader.log[slot] == value\n    case", "case", "MembersAgree"),
     new("Promised(s, confirmation.from) <= confirmation.promised", "true", "ConfirmersHadNotPromised"),
     new("confirmation.promised <= ballot && ", "", "ConfirmersHadNotPromised"),
     new(" && read < s.confirmations[confirmation]", "", "ArrivalDeposes"),
@@ -32,6 +33,8 @@ Weakening[] weakenings =
     new("&& leader.firstOwnSlot <= slot", "", "BarrierCoversArrival"),
     new("leaders[ballot].chosen <= slot", "leaders[ballot].chosen <= slot + 1", "BarrierCoversArrival"),
     new("leader.chosen <= open <= |leader.log|", "leader.chosen <= open < |leader.log|", "ConfirmedIsNotDeposed"),
+    new("read <= barrier.read && ", "", "ReadsAreFresh"),
+    new("barrier.slot <= slot", "barrier.slot <= slot + 1", "ReadsAreFresh"),
 ];
 
 record Weakening(string Rule, string Weaker, string Lemma);
@@ -43,6 +46,7 @@ void Prove()
 {
     RunDotNet(VerifyArguments(proofFolder));
     RequireNoAssumptions();
+    RefuteWithoutQuorums();
     RunProject(proofTests, CiTests);
 }
 
@@ -68,21 +72,43 @@ void RequireNoAssumptions()
     tally.Add(isClean ? new Counts(1, 0, 0) : Counts.Failure($"the proof assumes something:\n{report}"));
 }
 
+// A theorem that also held without quorums would say nothing about Paxos.
+void RefuteWithoutQuorums()
+{
+    var folder = artifacts + Directory("weakened-proofs/without-quorums");
+    if (TryWeaken(folder, "2 * |members * voters| > |voters|", "true"))
+    {
+        CopyFiles($"{proofFolder}/WithoutQuorums/*.dfy", folder);
+        RunDotNet($"{VerifyArguments(folder)} --filter-symbol Refutations --allow-warnings");
+    }
+}
+
+// Copies the proof into the folder, with one rule replaced.
+bool TryWeaken(DirectoryPath folder, string rule, string weaker)
+{
+    CleanDirectory(folder);
+    CopyFiles($"{proofFolder}/*.dfy", folder);
+    var model = folder.CombineWithFilePath("Model.dfy").FullPath;
+    if (System.IO.File.ReadAllText(model).Split(rule) is not [var before, var after])
+    {
+        tally.Add(Counts.Failure($"Model.dfy must have '{rule}' once: mend its row in proof.cake"));
+        return false;
+    }
+
+    System.IO.File.WriteAllText(model, before + weaker + after);
+    return true;
+}
+
 void WeakenEachRule() => InParallel(weakenings.Index(), atATime: 2, row =>
 {
     const int VerificationFailed = 4;
     var (rule, weaker, lemma) = row.Item;
     var folder = artifacts + Directory($"weakened-proofs/{row.Index}");
-    CleanDirectory(folder);
-    CopyFiles($"{proofFolder}/*.dfy", folder);
-    var model = folder + File("Model.dfy");
-    if (System.IO.File.ReadAllText(model).Split(rule) is not [var before, var after])
+    if (!TryWeaken(folder, rule, weaker))
     {
-        tally.Add(Counts.Failure($"Model.dfy must have '{rule}' once: mend its row in proof.cake"));
         return;
     }
 
-    System.IO.File.WriteAllText(model, before + weaker + after);
     var settings = new ProcessSettings
     {
         Arguments = $"{VerifyArguments(folder)} --filter-symbol {lemma} --allow-warnings",

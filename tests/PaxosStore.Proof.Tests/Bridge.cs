@@ -1,7 +1,6 @@
 using System.Numerics;
 using Dafny;
 using PaxosStore.Consensus;
-using PaxosStore.Node;
 using PaxosStore.Simulator;
 using Rules = Model.__default;
 using Step = Model.Step;
@@ -9,10 +8,10 @@ using Step = Model.Step;
 namespace PaxosStore.Proof.Tests;
 
 /// <summary>
-/// Turns what the members of one cluster say and apply into steps of Model.dfy, whose compiled rules judge them. It has
-/// no rule of its own.
+/// Turns what the members of one cluster say and apply into steps of Model.dfy, whose compiled rules judge them. No
+/// message announces the steps <c>Lead</c> and <c>Count</c>, so it infers them from the first one that relies on them.
 /// </summary>
-internal sealed class Bridge : IPaxosObserver
+internal sealed class Bridge : IRunObserver
 {
     /// <summary>The name of the check that fails if the rules do not allow a step.</summary>
     public const string Check = "rule of the proof";
@@ -20,6 +19,10 @@ internal sealed class Bridge : IPaxosObserver
     private readonly Dictionary<Value, Model._IValue> _values = [];
     private readonly Dictionary<MemberId, Ballot> _lastLed = [];
     private readonly Dictionary<(MemberId Requester, long Number), int> _reads = [];
+    private readonly Dictionary<object, int> _calls = [];
+
+    // For each slot, the ballot in which it was counted first.
+    private readonly List<BigInteger> _countedIn = [];
     private Model._IState? _state;
 
     // The slot before the model's slot 0. A restored cluster starts behind its backup.
@@ -58,8 +61,15 @@ internal sealed class Bridge : IPaxosObserver
             CountThrough(chosen.Value.Ballot, chosen.Slot);
         }
 
-        Take(Step.create_Apply(ToModel(chosen.Slot), ToModel(chosen.Value)));
+        var slot = ToModel(chosen.Slot);
+        Take(Step.create_Apply(_countedIn[(int)slot], slot, ToModel(chosen.Value)));
     }
+
+    // A call before the first promise precedes every barrier, as read 0 does.
+    public void OnReadCalled(object call) => _calls[call] = _state is null ? 0 : BeginRead();
+
+    public void OnReadAnswered(object call, Slot applied) =>
+        Take(Step.create_Answer(_calls[call], ToModel(applied.Next)));
 
     private static BigInteger ToModel(Ballot ballot) => ((BigInteger)ballot.Round << 64) + ballot.Member.Value;
 
@@ -153,13 +163,20 @@ internal sealed class Bridge : IPaxosObserver
         }
     }
 
-    /// <summary>A read arrives with the first message that names it.</summary>
+    /// <summary>The request for a barrier arrives with the first message that names it.</summary>
     private void BeginRead(MemberId requester, long number)
     {
-        if (_reads.TryAdd((requester, number), _reads.Count))
+        if (!_reads.ContainsKey((requester, number)))
         {
-            Take(Step.create_BeginRead());
+            _reads[(requester, number)] = BeginRead();
         }
+    }
+
+    private int BeginRead()
+    {
+        var number = State.dtor_arrivals.Count;
+        Take(Step.create_BeginRead());
+        return number;
     }
 
     private void Confirm(MemberId sender, Ballot promised) =>
@@ -171,6 +188,10 @@ internal sealed class Bridge : IPaxosObserver
         while (Leader() is not { } leader || leader.dtor_chosen <= ToModel(chosen))
         {
             Take(Step.create_Count(key));
+            if (_countedIn.Count < State.dtor_log.Count)
+            {
+                _countedIn.Add(key);
+            }
         }
 
         Model._ILeadership? Leader() =>

@@ -1,6 +1,8 @@
 using System.Collections.Concurrent;
 using PaxosStore.Consensus;
+using PaxosStore.Kv;
 using PaxosStore.Node;
+using PaxosStore.Simulator;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 
@@ -58,17 +60,23 @@ public sealed class RealMemberTests : IDisposable
 
         Assert.True(bridge.Steps.Count(step => step.is_Lead) >= 3, "Too few leaders.");
         Assert.Contains(bridge.Steps, step => step.is_Apply && step.dtor_value.is_Change);
-        Assert.Contains(bridge.Steps, step => step.is_ReadBarrier);
+        Assert.Contains(bridge.Steps, step => step.is_Answer);
     }
 
-    private static Task WriteAndReadAsync(InProcessCluster cluster, string[] names) =>
+    private Task WriteAndReadAsync(InProcessCluster cluster, string[] names) =>
         Task.WhenAll(
             names.Select(async name =>
             {
                 for (var i = 0; i < 20; i++)
                 {
                     await cluster.PutAsync(name, name, $"{i}");
-                    Assert.NotNull(await cluster.GetAsync(name, name));
+                    var call = new object();
+                    _trace.OnReadCalled(call);
+                    var view = await Poll.RetryAsync(
+                        () => cluster[name].Store.ReadAsync(ReadConsistency.Linearizable, cluster.End).AsTask(),
+                        error => error is Kv.Primitives.KvException
+                    );
+                    _trace.OnReadAnswered(call, new Slot(view.AppliedSlot));
                 }
             })
         );
@@ -99,9 +107,9 @@ public sealed class RealMemberTests : IDisposable
         );
 
     /// <summary>Puts the events of all members in one order, in which each cause precedes its effects.</summary>
-    private sealed class Recorder : IPaxosObserver
+    private sealed class Recorder : IRunObserver
     {
-        private readonly ConcurrentQueue<Action<IPaxosObserver>> _events = new();
+        private readonly ConcurrentQueue<Action<IRunObserver>> _events = new();
 
         public void OnSent(MemberId sender, Role role, IReadOnlyList<Outgoing> messages)
         {
@@ -112,7 +120,12 @@ public sealed class RealMemberTests : IDisposable
 
         public void OnApplied(ChosenValue chosen) => _events.Enqueue(observer => observer.OnApplied(chosen));
 
-        public void Replay(IPaxosObserver observer)
+        public void OnReadCalled(object call) => _events.Enqueue(observer => observer.OnReadCalled(call));
+
+        public void OnReadAnswered(object call, Slot applied) =>
+            _events.Enqueue(observer => observer.OnReadAnswered(call, applied));
+
+        public void Replay(IRunObserver observer)
         {
             foreach (var replay in _events)
             {

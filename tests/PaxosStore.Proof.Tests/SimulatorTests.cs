@@ -44,6 +44,7 @@ public sealed class SimulatorTests(ITestOutputHelper output)
     [InlineData("prepares-oldest-only")]
     [InlineData("promise-read-early")]
     [InlineData("promises-anything")]
+    [InlineData("read-without-barrier")]
     [InlineData("reads-miss-learners")]
     [InlineData("reads-open-at-once")]
     [InlineData("reads-without-quorum")]

@@ -73,6 +73,8 @@ module Model {
 
   datatype Confirmation = Confirmation(from: Member, promised: Ballot)
 
+  datatype Barrier = Barrier(read: nat, slot: Slot)
+
   datatype State = State(
     cluster: Cluster,
     // The highest ballot that each acceptor has promised or voted in.
@@ -88,10 +90,11 @@ module Model {
     ghost chosenUnder: seq<Ballot>,
     // The reads, numbered by arrival. A confirmation maps to the number of reads that had arrived before it.
     arrivals: map<nat, Read>,
-    confirmations: map<Confirmation, nat>)
+    confirmations: map<Confirmation, nat>,
+    barriers: set<Barrier>)
 
   function Initial(cluster: Cluster): State {
-    State(cluster, map[], map[], {}, {}, map[], [], [], map[], map[])
+    State(cluster, map[], map[], {}, {}, map[], [], [], map[], map[], {})
   }
 
   datatype Step =
@@ -102,12 +105,16 @@ module Model {
     | Accepted(vote: Vote)
     // The leader, or a learner, counts the votes for the leader's next slot.
     | Count(ballot: Ballot)
-    | Apply(slot: Slot, value: Value)
+    // A member applies a value that was counted in this ballot.
+    | Apply(ballot: Ballot, slot: Slot, value: Value)
+    // A client calls, or a member asks for a barrier.
     | BeginRead
     // An acceptor says that it has promised nothing higher, in a confirmation round or in a request for a barrier.
     | Confirm(confirmation: Confirmation)
     // The read may be served once the slots before `slot` are applied.
     | ReadBarrier(ballot: Ballot, read: nat, slot: Slot)
+    // The client gets its answer, from the state of the slots before `slot`.
+    | Answer(read: nat, slot: Slot)
 
   // ---- The rules
 
@@ -142,8 +149,12 @@ module Model {
       && leader.chosen < |leader.log|
       && var voters := VotersAt(s.cluster, leader.log, leader.chosen);
       && IsQuorum(VotedIn(s.votes, voters, ballot, leader.chosen), voters)
-    case Apply(slot, value) =>
-      slot < |s.log| && s.log[slot] == value
+    case Apply(ballot, slot, value) =>
+      && ballot in s.leaders
+      && var leader := s.leaders[ballot];
+      && slot < leader.chosen
+      && slot < |leader.log|
+      && leader.log[slot] == value
     case BeginRead =>
       true
     case Confirm(confirmation) =>
@@ -158,6 +169,9 @@ module Model {
       && var confirmers := Confirmers(s, ballot, read);
       && (forall open | leader.chosen <= open <= |leader.log| ::
             IsQuorum(confirmers, VotersAt(s.cluster, leader.log, open)))
+    case Answer(read, slot) =>
+      // Reads share a barrier, but only one that was asked for after their call.
+      exists barrier <- s.barriers :: read <= barrier.read && barrier.slot <= slot
   }
 
   // A part must cover only slots about which the acceptor can still report, so none that it has truncated.
@@ -228,6 +242,8 @@ module Model {
       s.(arrivals := s.arrivals[|s.arrivals| := Read(|s.log|, s.leaders)])
     case Confirm(confirmation) =>
       s.(confirmations := s.confirmations[confirmation := |s.arrivals|])
+    case ReadBarrier(_, read, slot) =>
+      s.(barriers := s.barriers + {Barrier(read, slot)})
     case _ =>
       s
   }

@@ -13,41 +13,71 @@ module Theorems {
     && (forall i | 0 <= i < |steps| :: Allows(states[i], steps[i]) && states[i + 1] == After(states[i], steps[i]))
   }
 
-  // No two leaders count different values for one slot, also across changes of the voters.
-  lemma LeadersAgree(states: seq<State>, steps: seq<Step>, one: Ballot, other: Ballot, slot: Slot)
-    requires IsRun(states, steps)
-    requires var leaders := states[|steps|].leaders;
-      one in leaders && other in leaders && slot < leaders[one].chosen && slot < leaders[other].chosen
-    ensures var leaders := states[|steps|].leaders;
-      slot < |leaders[one].log| && slot < |leaders[other].log| && leaders[one].log[slot] == leaders[other].log[slot]
+  // No two leaders ever count different values for one slot, also across changes of the voters.
+  lemma LeadersAgree(states: seq<State>, steps: seq<Step>, i: nat, j: nat, one: Ballot, other: Ballot, slot: Slot)
+    requires IsRun(states, steps) && i <= j <= |steps|
+    requires one in states[i].leaders && slot < states[i].leaders[one].chosen
+    requires other in states[j].leaders && slot < states[j].leaders[other].chosen
+    ensures slot < |states[i].leaders[one].log| && slot < |states[j].leaders[other].log|
+    ensures states[i].leaders[one].log[slot] == states[j].leaders[other].log[slot]
   {
     hide Allows, After, ReadInvariant;
-    RunKeepsInvariants(states, steps, |steps|);
+    RunKeepsInvariants(states, steps, i);
+    RunKeepsInvariants(states, steps, j);
+    RunKeepsPast(states, steps, i, j);
   }
 
-  // No two members apply different values in one slot.
+  // No two members apply different values in one slot, whichever leaders they have them from.
   lemma MembersAgree(states: seq<State>, steps: seq<Step>, i: nat, j: nat)
     requires IsRun(states, steps) && i <= j < |steps|
     requires steps[i].Apply? && steps[j].Apply? && steps[i].slot == steps[j].slot
     ensures steps[i].value == steps[j].value
   {
-    RunKeepsInvariants(states, steps, j);
-    RunKeepsPast(states, steps, i, j);
+    LeadersAgree(states, steps, i, j, steps[i].ballot, steps[j].ballot, steps[i].slot);
   }
 
-  // A read barrier covers every slot that any member had applied when the read arrived, and so every acknowledged
-  // write.
-  lemma ReadsAreFresh(states: seq<State>, steps: seq<Step>, apply: nat, arrival: nat, barrier: nat)
-    requires IsRun(states, steps) && apply < arrival < barrier < |steps|
-    requires steps[apply].Apply? && steps[arrival].BeginRead?
-    requires steps[barrier].ReadBarrier? && steps[barrier].read == |states[arrival].arrivals|
-    ensures steps[apply].slot < steps[barrier].slot
+  // The answer to a read covers every slot that any member had applied when the client called, and so every
+  // acknowledged write.
+  lemma ReadsAreFresh(states: seq<State>, steps: seq<Step>, apply: nat, call: nat, answer: nat)
+    requires IsRun(states, steps) && apply < call < answer < |steps|
+    requires steps[apply].Apply? && steps[call].BeginRead?
+    requires steps[answer].Answer? && steps[answer].read == |states[call].arrivals|
+    ensures steps[apply].slot < steps[answer].slot
   {
-    hide Invariant, ReadInvariant;
-    RunKeepsPast(states, steps, apply, arrival);
-    RunKeepsPast(states, steps, arrival + 1, barrier);
-    RunKeepsInvariants(states, steps, barrier);
-    BarrierCoversArrival(states[barrier], steps[barrier].ballot, steps[barrier].read, steps[barrier].slot);
+    hide After, HasDeposed;
+    RunKeepsInvariants(states, steps, apply);
+    assert steps[apply].slot < |states[apply].log|;
+    RunKeepsPast(states, steps, apply, call);
+    RunKeepsInvariants(states, steps, call);
+    RunKeepsPast(states, steps, call, answer);
+    RunKeepsBarriers(states, steps, answer);
+  }
+
+  lemma RunKeepsBarriers(states: seq<State>, steps: seq<Step>, i: nat)
+    requires IsRun(states, steps) && i <= |steps|
+    ensures BarriersCoverArrivals(states[i])
+  {
+    hide Allows, After, Invariant, HasDeposed;
+    if i > 0 {
+      RunKeepsBarriers(states, steps, i - 1);
+      RunKeepsInvariants(states, steps, i - 1);
+      StepKeepsBarriers(states[i - 1], steps[i - 1]);
+    }
+  }
+
+  ghost predicate BarriersCoverArrivals(s: State) {
+    forall barrier <- s.barriers :: barrier.read in s.arrivals && s.arrivals[barrier.read].chosen <= barrier.slot
+  }
+
+  lemma StepKeepsBarriers(s: State, step: Step)
+    requires |s.chosenUnder| == |s.log| && Invariant(s) && ReadInvariant(s) && BarriersCoverArrivals(s)
+    requires Allows(s, step)
+    ensures BarriersCoverArrivals(After(s, step))
+  {
+    hide Invariant, HasDeposed;
+    if step.ReadBarrier? {
+      BarrierCoversArrival(s, step.ballot, step.read, step.slot);
+    }
   }
 
   lemma RunKeepsInvariants(states: seq<State>, steps: seq<Step>, i: nat)
@@ -79,6 +109,7 @@ module Theorems {
   ghost predicate KeepsPast(s: State, later: State) {
     && s.log <= later.log
     && (forall read <- s.arrivals :: read in later.arrivals && later.arrivals[read] == s.arrivals[read])
+    && (forall read <- later.arrivals | read !in s.arrivals :: |s.log| <= later.arrivals[read].chosen)
   }
 
   lemma StepKeepsPast(s: State, step: Step)

@@ -33,7 +33,7 @@ internal static class Runner
         Plan plan,
         Defects? defects = null,
         Action<string>? line = null,
-        IPaxosObserver? observer = null
+        IRunObserver? observer = null
     )
     {
         var trace = new Trace(line);

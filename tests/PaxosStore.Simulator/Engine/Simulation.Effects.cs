@@ -16,7 +16,7 @@ internal sealed partial class Simulation
     private readonly Dictionary<(MemberId From, MemberId To), Ballot> _earlierPromises = [];
 
     /// <summary>Gets or sets who sees the run for as long as no member has taken back a promise or a vote.</summary>
-    public IPaxosObserver? Observer { get; set; }
+    public IRunObserver? Observer { get; set; }
 
     public void Perform(SimMember node, ProposerEffects effects)
     {

@@ -433,9 +433,17 @@ internal sealed partial class StoreWorkload : IWorkload
         Pump(node);
     }
 
+    private static bool IsLinearizableRead(Call call) =>
+        call.ReadOperation is not null && call.Step.Kind != StepKind.StaleGet;
+
     /// <summary>Handles a request that has reached a node's API.</summary>
     private void Take(Facade facade, Call call, TimeSpan now)
     {
+        if (IsLinearizableRead(call))
+        {
+            _simulation.Observer?.OnReadCalled(call);
+        }
+
         var atOnce =
             call.Step.Kind == StepKind.StaleGet
             || (_defect == FullSystemDefect.ReadWithoutBarrier && call.ReadOperation is not null);
@@ -569,6 +577,11 @@ internal sealed partial class StoreWorkload : IWorkload
     /// <summary>Answers a read from a state, as an API does.</summary>
     private void Show(Facade facade, Call call, KvView view)
     {
+        if (IsLinearizableRead(call))
+        {
+            _simulation.Observer?.OnReadAnswered(call, new Slot(view.AppliedSlot));
+        }
+
         _simulation.Counters.Reads++;
         var early = _defect == FullSystemDefect.ReadAuthorizedEarly;
         var verdict = early ? KvErrorCode.None : view.Check(call.Caller, call.ReadOperation!);
