@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using Microsoft.Extensions.Time.Testing;
 using PaxosStore.Testing;
 
@@ -15,13 +14,13 @@ public class OutageTests
     [Trait("Suite", "Long")]
     public async Task A_try_fails_in_time_and_does_not_report_contention()
     {
-        using var faulty = new FaultyClient(FreeUrl());
-        var watch = Stopwatch.StartNew();
+        // A try that waited for this timeout would outlast the test.
+        var options = new PaxosStoreClientOptions { Endpoints = [FreeUrl()], RequestTimeout = TimeSpan.FromHours(1) };
+        using var faulty = new FaultyClient(options);
         await Task.WhenAll(
             FailsAsync(StoreError.Unavailable, faulty.Client.TryLockAsync("lock", TimeSpan.Zero)),
             FailsAsync(StoreError.Unavailable, faulty.Client.TryLockAsync("lock", TimeSpan.FromMilliseconds(100)))
         );
-        Assert.InRange(watch.Elapsed, TimeSpan.Zero, Promptly);
     }
 
     [Fact]

@@ -25,6 +25,8 @@ public static class ConsulAgent
         options = files.Settings.Complete(options);
         if (options.EnableLocalScriptChecks)
         {
+            // A script would inherit what this process ignores.
+            IgnoredSignals.AllowHangUp();
             IgnoredSignals.HandleBrokenPipes();
         }
 

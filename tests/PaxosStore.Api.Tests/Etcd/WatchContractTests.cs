@@ -276,10 +276,14 @@ public sealed class WatchContractTests : IAsyncLifetime
         );
         await PutAsync("k", 2);
         await _stream.RequestStream.WriteAsync(new WatchRequest { ProgressRequest = new WatchProgressRequest() });
-        var next = NextAsync();
-        Assert.NotSame(next, await Task.WhenAny(next, Task.Delay(700)));
+
+        // The notifications of a second watcher show that the first one has had its turns.
+        var witness = await CreatedAsync(new WatchCreateRequest { Key = Bytes("quiet"), ProgressNotify = true });
+        Assert.Equal(witness.WatchId, (await NextAsync()).WatchId);
+        Assert.Equal(witness.WatchId, (await NextAsync()).WatchId);
+
         await PutAsync("k", 3);
-        var reply = await next;
+        var reply = await NextAsync();
         while (reply.Events.Count == 0)
         {
             reply = await NextAsync();

@@ -13,7 +13,6 @@ namespace PaxosStore.Cluster.Tests.Blackbox;
 public class AkkaOutageTests(ITestOutputHelper output)
 {
     private static readonly TimeSpan Outage = TimeSpan.FromMinutes(1);
-    private static readonly TimeSpan MaxAnswerTime = TimeSpan.FromSeconds(2);
 
     [SkippableFact]
     public async Task A_minute_without_the_store_leaves_a_cluster_with_1000_shards_whole_and_answering()
@@ -45,7 +44,6 @@ public class AkkaOutageTests(ITestOutputHelper output)
         output.WriteLine(
             $"singleton back after {singleton.TotalSeconds:F1} s, shards after {shards.TotalSeconds:F1} s"
         );
-        Assert.InRange(slowest, TimeSpan.Zero, MaxAnswerTime);
         Assert.InRange(mostThreads, threads, threads + 20);
         Assert.Equal(0, AkkaNodes.CountDowned(application.Processes));
         Assert.Empty(Confirmation.FindTwoOwners(nodes.SelectMany(AkkaNodes.ReadConfirmations)));

@@ -25,9 +25,6 @@ public sealed partial class PressureTests(ITestOutputHelper output)
         + "|http list|grpc History/Versions|zookeeper SetAcl|transport unfinished znode request)$";
 
     private static readonly TimeSpan RoundTime = TimeSpan.FromSeconds(3);
-
-    // The default of --request-timeout. The output gives the measured waits.
-    private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(7);
     private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(60);
 
     [Fact]
@@ -75,7 +72,6 @@ public sealed partial class PressureTests(ITestOutputHelper output)
                 $"longest wait {longestWait.TotalSeconds:F1} s; peak {peak} MB, and {GetPeakMegabytes(cluster)} MB after a restart"
             );
             Assert.InRange(Math.Max(peak, GetPeakMegabytes(cluster)), 1, LimitMegabytes);
-            Assert.InRange(longestWait, TimeSpan.Zero, MaxWait);
         });
     }
 
@@ -128,7 +124,8 @@ public sealed partial class PressureTests(ITestOutputHelper output)
     }
 
     /// <summary>
-    /// Runs an attack without and with rights, and returns the longest wait of a well-behaved client.
+    /// Runs an attack without and with rights, and returns the longest wait of a well-behaved client. That client
+    /// repeats no request, so one that the member lets time out fails the test.
     /// </summary>
     private async Task<TimeSpan> RunAsync(
         Attack attack,

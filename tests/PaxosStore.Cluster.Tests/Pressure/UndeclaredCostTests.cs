@@ -57,15 +57,17 @@ public sealed class UndeclaredCostTests(ITestOutputHelper output) : IDisposable
 
         using var end = new CancellationTokenSource();
         var flood = FloodAsync(flooder, new CallOptions(batch, cancellationToken: end.Token));
-        var times = await ObserveAsync(bystander, patroni, lease.ID);
+        var overtakers = await ObserveAsync(bystander, patroni, lease.ID);
         await end.CancelAsync();
         await flood;
 
-        var p99 = times.Order().ElementAt(times.Count * 99 / 100);
+        var p99 = overtakers.Order().ElementAt(overtakers.Count * 99 / 100);
         output.WriteLine(
-            $"p99 {p99} of {times.Count} calls, beside {_slowHandlers} handlers and {_slowCommands} commands"
+            $"p99 {p99} of {overtakers.Count} calls, beside {_slowHandlers} handlers and {_slowCommands} commands"
         );
-        Assert.InRange(p99, TimeSpan.Zero, TimeSpan.FromSeconds(1));
+
+        // In the order of arrival, each call would wait for all the flooders.
+        Assert.InRange(p99, 0, Flooders / 4);
         Assert.True(_slowHandlers > 20 && _slowCommands > 100, "The flood must be served too.");
     }
 
@@ -117,10 +119,12 @@ public sealed class UndeclaredCostTests(ITestOutputHelper output) : IDisposable
         }
     }
 
-    /// <summary>Writes, reads and renews for twice the life of the lease, and returns the time of each call.</summary>
-    private static async Task<List<TimeSpan>> ObserveAsync(EtcdClient client, Metadata user, long lease)
+    /// <summary>
+    /// Writes, reads and renews for twice the life of the lease. Returns how many slow calls ended during each call.
+    /// </summary>
+    private async Task<List<int>> ObserveAsync(EtcdClient client, Metadata user, long lease)
     {
-        var times = new List<TimeSpan>();
+        var overtakers = new List<int>();
         using var renewals = client.Lease.LeaseKeepAlive(user);
         Func<Task>[] calls =
         [
@@ -130,12 +134,14 @@ public sealed class UndeclaredCostTests(ITestOutputHelper output) : IDisposable
         ];
         for (var clock = Stopwatch.StartNew(); clock.Elapsed.TotalSeconds < 2 * LeaseSeconds; )
         {
-            var start = clock.Elapsed;
-            await calls[times.Count % calls.Length]();
-            times.Add(clock.Elapsed - start);
+            var before = CountSlowCalls();
+            await calls[overtakers.Count % calls.Length]();
+            overtakers.Add(CountSlowCalls() - before);
         }
 
-        return times;
+        return overtakers;
+
+        int CountSlowCalls() => Volatile.Read(ref _slowCommands) + Volatile.Read(ref _slowHandlers);
 
         async Task RenewAsync()
         {

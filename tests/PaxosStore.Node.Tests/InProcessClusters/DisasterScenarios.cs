@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Text;
 using PaxosStore.Consensus;
 using PaxosStore.Kv;
@@ -381,9 +382,13 @@ public sealed class DisasterScenarios
         using (member.Admin.OpenBackup())
         {
             await member.Store.ExecuteAsync(new CompactCommand(member.Store.View.Revision), cluster.End);
+
+            // A backup that does not end has the whole wait of 3 s, and then the rest is defragmented.
+            var started = Stopwatch.GetTimestamp();
+            await member.Admin.DefragmentAsync(cluster.End);
+            Assert.InRange(Stopwatch.GetElapsedTime(started), TimeSpan.FromSeconds(2.5), TimeSpan.MaxValue);
+            Assert.True(member.Store.View.HoldsCompacted);
             defragmentation = member.Admin.DefragmentAsync(cluster.End).AsTask();
-            await Task.WhenAny(defragmentation, Task.Delay(300, cluster.End));
-            Assert.False(defragmentation.IsCompleted);
         }
 
         await defragmentation;
