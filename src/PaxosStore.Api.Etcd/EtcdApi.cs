@@ -124,7 +124,7 @@ public static class EtcdApi
     {
         var services = endpoints.ServiceProvider;
         var pipeline = endpoints.CreateApplicationBuilder().Use(OnlyGetAsync);
-        services.GetRequiredService<IMetricsPage>().Serve(pipeline);
+        services.GetRequiredService<TextMetricsPage>().Serve(pipeline);
         endpoints.Map("/metrics", pipeline.Build());
         var meter = services.GetRequiredService<IMeterFactory>().CreateApiMeter();
         var options = services.GetRequiredService<IOptions<EtcdApiOptions>>().Value;

@@ -21,7 +21,7 @@ internal static class MetricsSetup
 
     public static void AddMemberMetrics(this IServiceCollection services)
     {
-        services.TryAddSingleton<IMetricsPage, TextMetricsPage>();
+        services.TryAddSingleton<TextMetricsPage>();
         services.AddOpenTelemetry().WithMetrics(metrics => metrics.AddMeter("PaxosStore.*"));
         services.ConfigureOpenTelemetryMeterProvider(
             (provider, metrics) =>
@@ -30,10 +30,7 @@ internal static class MetricsSetup
                 Meter[] added = [.. provider.GetServices<Meter>()];
                 metrics.AddView(instrument => View(instrument, meters, added));
                 AddProcessMetrics(meters.CreateApiMeter());
-                if (provider.GetRequiredService<IMetricsPage>() is TextMetricsPage page)
-                {
-                    metrics.AddReader(new BaseExportingMetricReader(page));
-                }
+                metrics.AddReader(new BaseExportingMetricReader(provider.GetRequiredService<TextMetricsPage>()));
             }
         );
     }

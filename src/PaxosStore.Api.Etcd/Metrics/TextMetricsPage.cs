@@ -13,7 +13,7 @@ namespace PaxosStore.Api.Etcd.Metrics;
 /// embedded member must not force one on its application.
 /// </summary>
 [ExportModes(ExportModes.Pull)]
-internal sealed class TextMetricsPage : BaseExporter<Metric>, IPullMetricExporter, IMetricsPage
+internal sealed class TextMetricsPage : BaseExporter<Metric>, IPullMetricExporter
 {
     private readonly Lock _gate = new();
     private readonly StringBuilder _page = new();
@@ -21,7 +21,7 @@ internal sealed class TextMetricsPage : BaseExporter<Metric>, IPullMetricExporte
     /// <inheritdoc/>
     public Func<int, bool>? Collect { get; set; }
 
-    /// <inheritdoc/>
+    /// <summary>Ends the pipeline of the page's GET requests.</summary>
     public void Serve(IApplicationBuilder pipeline)
     {
         // Nothing is recorded until the provider exists.

@@ -90,7 +90,6 @@ internal static class ServerApp
     private static void AddApis(WebApplicationBuilder builder, ApiOptions apis)
     {
         builder.AddApiServer(apis.Common);
-        PrometheusExport.AddTo(builder.Services);
         builder.Services.AddEtcdApi(apis.Etcd);
         if (apis.Consul is { } consul)
         {

@@ -48,13 +48,6 @@ public sealed class TelemetryTests : IDisposable
     }
 
     [Fact]
-    public void Only_empty_labels_lose_their_braces() =>
-        Assert.Equal(
-            "a 1\nb{c=\"d{} e\"} 2\nf 3",
-            PrometheusExport.RemoveEmptyLabels("a{} 1\nb{c=\"d{} e\"} 2\nf{} 3")
-        );
-
-    [Fact]
     public async Task The_otlp_endpoint_receives_metrics_logs_and_the_spans_of_all_apis()
     {
         var received = new ConcurrentDictionary<string, string>();
