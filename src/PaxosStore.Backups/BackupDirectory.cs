@@ -136,7 +136,7 @@ internal sealed class BackupDirectory(string path, string memberName, ulong dire
         {
             throw new IOException(
                 $"the disk has {available} bytes free beyond the member's reserve, but the backup needs {needed}: "
-                    + "free space, or delete old backups and lower --backup-keep"
+                    + "free space, or delete old backups and lower the option backup-keep"
             );
         }
     }

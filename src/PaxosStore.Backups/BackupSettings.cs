@@ -39,7 +39,7 @@ public sealed record BackupSettings(string Directory, TimeSpan Interval, int Kee
         {
             string[] dependent = ["backup-interval", "backup-keep", "backup-recipients", "backup-bucket"];
             return Array.Find(dependent, values.Has) is { } name
-                ? throw new MemberStartupException($"{name} needs a directory: set --backup-dir")
+                ? throw new MemberStartupException($"{name} needs a directory: set {values.Names.Of("backup-dir")}")
                 : null;
         }
 
@@ -62,7 +62,7 @@ public sealed record BackupSettings(string Directory, TimeSpan Interval, int Kee
         {
             { Bucket: not null, Recipients: [] } => throw new MemberStartupException(
                 "backup-bucket needs a key, because a backup holds all secrets: create one with 'paxosctl snapshot "
-                    + "keygen backup.key', and set --backup-recipients"
+                    + $"keygen backup.key', and set {values.Names.Of("backup-recipients")}"
             ),
             { Bucket: not null, Buckets: null } => throw new MemberStartupException(
                 "backup-bucket needs a client for S3: add the package PaxosStore.S3, and call "
@@ -80,8 +80,8 @@ public sealed record BackupSettings(string Directory, TimeSpan Interval, int Kee
     private static List<BackupSigningKey> ReadSigningKeys(string? file, IReadOnlyList<AgeRecipient> recipients)
     {
         const string Advice =
-            "run 'paxosctl snapshot signing-key' on the private key, and name the result in "
-            + "--backup-signing-key-file";
+            "run 'paxosctl snapshot signing-key' on the private key, and name the result in the option "
+            + "backup-signing-key-file";
         try
         {
             var keys = string.IsNullOrEmpty(file) ? [] : BackupSigningKey.ParseFile(TextFile.Read(file));

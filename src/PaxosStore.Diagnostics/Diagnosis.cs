@@ -1,6 +1,7 @@
 using PaxosStore.Diagnostics.Checks;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Primitives;
+using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Diagnostics;
 
@@ -102,20 +103,18 @@ public sealed class Diagnosis
     /// <summary>Gets at least one result of every check.</summary>
     public IReadOnlyList<Finding> Findings =>
         field ??= [
-            .. AllChecks.SelectMany(check =>
-                check.Run(this).Select(found => Reword(found) with { Check = check.Name })
-            ),
+            .. AllChecks.SelectMany(check => check.Run(this).Select(found => found with { Check = check.Name })),
         ];
 
     /// <summary>Gets the findings that are problems.</summary>
     public IEnumerable<Finding> Problems => Findings.Where(finding => finding.Verdict == Verdict.Problem);
 
-    /// <summary>Gets whether Patroni may be among the clients.</summary>
-    public bool MayServePatroni => !Observations.All(seen => seen.Own.LacksPatroni);
-
     /// <summary>Gets whether all members that have answered run inside an application.</summary>
     internal bool IsEmbedded =>
         Observations.All(seen => seen.Own.IsEmbedded) && Reporting.All(found => found.Status.IsEmbedded);
+
+    /// <summary>Gets how advice names the members' options.</summary>
+    internal OptionNames Options => IsEmbedded ? OptionNames.Embedded : OptionNames.Flags;
 
     internal IReadOnlyList<Observation> Observations { get; }
 
@@ -205,18 +204,6 @@ public sealed class Diagnosis
 
     /// <summary>A voter that lacks only its link to the leader can still elect the next one.</summary>
     internal bool IsCutFromLeader(MemberCondition member) => GetLink(member.Id, LeaderId).State == LinkState.Down;
-
-    /// <summary>Returns a further sentence of advice, with a space in front, if it can concern anybody.</summary>
-    internal string ForPatroni(string sentence) => MayServePatroni ? $" {sentence}." : "";
-
-    private Finding Reword(Finding finding) =>
-        IsEmbedded
-            ? finding with
-            {
-                Message = EmbeddedWording.Apply(finding.Message),
-                Advice = finding.Advice is { } advice ? EmbeddedWording.Apply(advice) : null,
-            }
-            : finding;
 
     private bool MayWork(MemberCondition voter) =>
         voter.MayVote

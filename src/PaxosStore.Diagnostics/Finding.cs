@@ -19,7 +19,8 @@ public enum Verdict
 public sealed record Finding(Verdict Verdict, string Message)
 {
     /// <summary>The sentence, without its period, for all advice that makes an operator restart a client.</summary>
-    public const string PatroniRestart = "Pause Patroni before you restart it, or it fails over (docs/use/patroni.md)";
+    public const string PatroniRestart =
+        "If a client is Patroni, pause it before you restart it, or it fails over (docs/use/patroni.md)";
 
     /// <summary>Gets the name of the check, such as <c>quorum</c>.</summary>
     public string Check { get; init; } = "";

@@ -46,9 +46,6 @@ public sealed record MemberStatus
     /// <summary>Gets whether the member runs inside an application, and so has options instead of flags.</summary>
     public bool IsEmbedded { get; init; }
 
-    /// <summary>Gets whether the member has found no key of Patroni since its start.</summary>
-    public bool LacksPatroni { get; init; }
-
     /// <summary>Gets why the member's roles do not run yet, or null if they do.</summary>
     public string? WaitReason { get; init; }
 

@@ -73,7 +73,7 @@ public static class EmbeddedServiceCollectionExtensions
     {
         var options = provider.GetRequiredService<IOptions<EmbeddedOptions>>().Value;
         var stopping = provider.GetService<IHostApplicationLifetime>()?.ApplicationStopping ?? default;
-        IInstanceRole role = LocalMember.Reworded(() => new InstancePlan(options)).IsClient
+        IInstanceRole role = new InstancePlan(options).IsClient
             ? provider.GetRequiredService<RemoteMembers>()
             : new LocalMember(
                 options,

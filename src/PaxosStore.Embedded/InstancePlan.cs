@@ -40,7 +40,7 @@ internal sealed class InstancePlan
     }
 
     /// <summary>The options under the names of the server's flags.</summary>
-    internal OptionValues Values { get; } = [];
+    internal OptionValues Values { get; } = new() { Names = OptionNames.Embedded };
 
     /// <summary>Whether this instance runs no member.</summary>
     internal bool IsClient { get; }

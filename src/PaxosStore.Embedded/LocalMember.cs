@@ -4,7 +4,6 @@ using Microsoft.Extensions.Logging;
 using PaxosStore.Api.Etcd;
 using PaxosStore.Backups;
 using PaxosStore.Client;
-using PaxosStore.Diagnostics;
 using PaxosStore.Formats.S3;
 using PaxosStore.Node;
 using PaxosStore.Server.Hosting;
@@ -30,8 +29,8 @@ internal sealed class LocalMember : IInstanceRole, IAsyncDisposable
         CancellationToken stopping = default
     )
     {
-        var settings = Reworded(() => EmbeddedSettings.From(options, databases, buckets));
-        var log = new RewordingLogger(loggers.CreateLogger("PaxosStore.Node"));
+        var settings = EmbeddedSettings.From(options, databases, buckets);
+        var log = loggers.CreateLogger("PaxosStore.Node");
         _backups = settings.Backups is { } schedule ? new ScheduledBackups(schedule, log) : null;
         var trace = loggers.CreateLogger(PaxosMember.TraceCategory);
         _certificates = new ClientCertificates(
@@ -41,13 +40,10 @@ internal sealed class LocalMember : IInstanceRole, IAsyncDisposable
             log,
             TimeProvider.System
         );
-        _member = Reworded(() =>
-            StartWithCertificates(settings, () =>
-                PaxosMember.Start(settings.Member, log, meters, _backups, trace, stopping)
-            )
+        _member = StartWithCertificates(settings, () =>
+            PaxosMember.Start(settings.Member, log, meters, _backups, trace, stopping)
         );
         _etcd = settings.Etcd;
-        Failed = RewordAsync(_member.Failed);
         _backups?.Start(_member);
         _api = new ApiApplication(_member, settings, _certificates, loggers);
         User = options.User;
@@ -56,7 +52,7 @@ internal sealed class LocalMember : IInstanceRole, IAsyncDisposable
 
     public Task Ready => _member.Ready;
 
-    public Task<string> Failed { get; }
+    public Task<string> Failed => _member.Failed;
 
     /// <summary>Completes when the member accepts connections. Fails if its client port is taken.</summary>
     internal Task Listening => _api.Started;
@@ -87,7 +83,7 @@ internal sealed class LocalMember : IInstanceRole, IAsyncDisposable
         }
 
         return await Probes.FindUnreadyAsync(_member.Store, _etcd, cancellationToken) is [_, ..] failures
-            ? HealthCheckResult.Unhealthy(EmbeddedWording.Apply(string.Join("; ", failures)))
+            ? HealthCheckResult.Unhealthy(string.Join("; ", failures))
             : HealthCheckResult.Healthy("The member serves.");
     }
 
@@ -127,22 +123,6 @@ internal sealed class LocalMember : IInstanceRole, IAsyncDisposable
             : null;
         return reason is null ? _api : throw new IOException(reason);
     }
-
-    /// <summary>Runs a step of the start, and names the host's options in its refusal.</summary>
-    internal static T Reworded<T>(Func<T> start)
-    {
-        try
-        {
-            return start();
-        }
-        catch (MemberStartupException e)
-        {
-            throw new MemberStartupException(EmbeddedWording.Apply(e.Message));
-        }
-    }
-
-    private static async Task<string> RewordAsync(Task<string> reason) =>
-        EmbeddedWording.Apply(await reason.ConfigureAwait(false));
 
     /// <summary>
     /// A wrong certificate file must stop the start before the member has written any file. A generated certificate

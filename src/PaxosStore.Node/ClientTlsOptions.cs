@@ -27,6 +27,7 @@ public sealed record ClientTlsOptions(TlsSettings Settings)
     {
         var settings = new TlsSettings
         {
+            Names = values.Names,
             CertFile = values.Get<string>("cert-file"),
             KeyFile = values.Get<string>("key-file"),
             TrustedCaFile = values.Get<string>("trusted-ca-file"),
@@ -59,7 +60,7 @@ public sealed record ClientTlsOptions(TlsSettings Settings)
         (min, max) switch
         {
             ("TLS1.3", "TLS1.2") => throw new MemberStartupException(
-                "--tls-min-version is newer than --tls-max-version: no TLS version is allowed"
+                "the option tls-min-version is newer than tls-max-version: no TLS version is allowed"
             ),
             ("TLS1.3", _) => SslProtocols.Tls13,
             (_, "TLS1.2") => SslProtocols.Tls12,
@@ -88,7 +89,7 @@ public sealed record ClientTlsOptions(TlsSettings Settings)
 
         var near = NameSuggestions.Find(full, Enum.GetNames<TlsCipherSuite>());
         throw new MemberStartupException(
-            $"--cipher-suites: '{name}' is not known" + (near is null ? "" : $"; did you mean {near}?")
+            $"the option cipher-suites: '{name}' is not known" + (near is null ? "" : $"; did you mean {near}?")
         );
     }
 }

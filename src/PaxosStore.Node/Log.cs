@@ -126,8 +126,8 @@ internal static partial class Log
     [LoggerMessage(
         182,
         LogLevel.Warning,
-        "the member list has this member's address; remove --members-moved once 'paxosctl member list' shows all new "
-            + "addresses"
+        "the member list has this member's address; remove the option members-moved once 'paxosctl member list' "
+            + "shows all new addresses"
     )]
     public static partial void MoveRecorded(this ILogger log);
 

@@ -102,6 +102,9 @@ public sealed record MemberSettings
     /// <inheritdoc cref="Joining.JoinAttempt.ListenTime"/>
     internal TimeSpan ListenTime { get; init; } = DefaultListenTime;
 
+    /// <inheritdoc cref="OptionValues.Names"/>
+    internal OptionNames Names { get; init; }
+
     internal IPaxosObserver? Observer { get; init; }
 
     /// <summary>Whether the peer URLs in <see cref="InitialCluster"/> override those in the member list.</summary>
@@ -219,6 +222,7 @@ public sealed record MemberSettings
         var advertisePeer = ReadSingleUrl(values, OptionKeys.AdvertisePeerUrls);
         var settings = new MemberSettings
         {
+            Names = values.Names,
             Name = name,
             DataDirectory = Path.GetFullPath(
                 values.Get(OptionKeys.DataDir) is { Length: > 0 } directory ? directory : $"{name}.paxosstore"
@@ -283,7 +287,7 @@ public sealed record MemberSettings
         // A member whose connection string is missing from its environment must not silently use files.
         return values.Has("storage-provider")
             ? throw new MemberStartupException(
-                "storage-provider needs a database: set --storage-connection, such as "
+                $"storage-provider needs a database: set {values.Names.Of("storage-connection")}, such as "
                     + "Host=db.example;Database=paxosstore;Username=paxosstore"
             )
             : null;
@@ -292,6 +296,7 @@ public sealed record MemberSettings
     private static TlsSettings ReadPeerTls(OptionValues values) =>
         new()
         {
+            Names = values.Names,
             Prefix = "peer-",
             CertFile = values.Get<string>("peer-cert-file"),
             KeyFile = values.Get<string>("peer-key-file"),
@@ -358,7 +363,7 @@ public sealed record MemberSettings
         {
             throw new MemberStartupException(
                 $"initial-cluster names {string.Join(", ", InitialCluster.Keys)} but not this member '{Name}': "
-                    + $"add '{Name}={AdvertisePeerUrl}' or change --name"
+                    + $"add '{Name}={AdvertisePeerUrl}' or change {Names.Of("name")}"
             );
         }
 
@@ -402,7 +407,8 @@ public sealed record MemberSettings
         if (JoinUrls.FirstOrDefault(url => IsTls(url) != IsTls(ListenPeerUrl)) is { } member)
         {
             throw new MemberStartupException(
-                $"listen-peer-urls is {ListenPeerUrl}, but --join has {member}: peer URLs must be all http or all https"
+                $"listen-peer-urls is {ListenPeerUrl}, but {Names.Of("join")} has {member}: peer URLs must be all "
+                    + "http or all https"
             );
         }
 
@@ -415,8 +421,8 @@ public sealed record MemberSettings
         if (PeerTls is { IsSelfSigned: true, IsMutual: true })
         {
             throw new MemberStartupException(
-                "--peer-auto-tls generates self-signed certificates, but --peer-trusted-ca-file requires "
-                    + "CA-signed ones: set --peer-cert-file and --peer-key-file"
+                $"{PeerTls.Flag("auto-tls")} generates self-signed certificates, but {PeerTls.Flag("trusted-ca-file")} "
+                    + $"requires CA-signed ones: set {PeerTls.Flag("cert-file")} and {PeerTls.Flag("key-file")}"
             );
         }
     }

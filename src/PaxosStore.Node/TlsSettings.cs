@@ -1,5 +1,6 @@
 using System.Net.Security;
 using System.Security.Authentication;
+using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Node;
 
@@ -8,6 +9,9 @@ public sealed record TlsSettings
 {
     /// <summary>Prefix of the flags' names, for messages: empty for clients, <c>peer-</c> for peers.</summary>
     public string Prefix { get; init; } = "";
+
+    /// <inheritdoc cref="OptionValues.Names"/>
+    public OptionNames Names { get; init; }
 
     /// <summary>File with this member's certificate, followed by its intermediates (PEM); empty = none.</summary>
     public string CertFile { get; init; } = "";
@@ -55,8 +59,8 @@ public sealed record TlsSettings
     internal string Flag(string name) =>
         name switch
         {
-            "crl-file" when Prefix.Length == 0 => "--client-crl-file",
-            _ => $"--{Prefix}{name}",
+            "crl-file" when Prefix.Length == 0 => Names.Of("client-crl-file"),
+            _ => Names.Of(Prefix + name),
         };
 
     /// <summary>Returns the policy for <see cref="CipherSuites"/>, or null if there are none.</summary>
@@ -71,7 +75,7 @@ public sealed record TlsSettings
         if (OperatingSystem.IsWindows() || OperatingSystem.IsMacOS())
         {
             throw new MemberStartupException(
-                "--cipher-suites: this operating system does not support selecting cipher "
+                $"{Names.Of("cipher-suites")}: this operating system does not support selecting cipher "
                     + "suites; remove the flag and configure them in the system"
             );
         }

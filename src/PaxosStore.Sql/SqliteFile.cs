@@ -38,7 +38,7 @@ internal static class SqliteFile
     public const int IndexNotGrown = 4874;
 
     private const string WaitForLocks = "PRAGMA busy_timeout = 2000";
-    private const string NoFile = "--storage-connection names no SQLite file: set it to Data Source=<file>";
+    private const string NoFile = "the option storage-connection names no SQLite file: set it to Data Source=<file>";
 
     /// <summary>Returns whether the member has yet to create the file. Opening the file would create it.</summary>
     /// <exception cref="MemberStartupException">The connection string names no usable file.</exception>
@@ -49,7 +49,7 @@ internal static class SqliteFile
         if (!Directory.Exists(directory) && directory != Path.TrimEndingDirectorySeparator(dataDirectory))
         {
             throw new MemberStartupException(
-                $"the directory of {path} does not exist: create it, or change --storage-connection"
+                $"the directory of {path} does not exist: create it, or change the option storage-connection"
             );
         }
 

@@ -64,7 +64,6 @@ public sealed class EmbeddedDoctorTests : IDisposable
         var run = await CtlAsync("a", "doctor", "--bundle", At("bundle.json"));
 
         Assert.Contains("The largest parts are classified/key", run.Output, Ordinal);
-        Assert.DoesNotContain("Patroni", run.Output, Ordinal);
         Assert.Matches("ok +flush", run.Output);
         var bundle = await File.ReadAllTextAsync(At("bundle.json"));
         Assert.DoesNotContain("classified", bundle, Ordinal);
@@ -72,9 +71,6 @@ public sealed class EmbeddedDoctorTests : IDisposable
             Assert.Contains(text, bundle, Ordinal)
         );
         (await CtlAsync("a", "doctor", "--bundle", At("bundle.json"))).AssertFailure(Ctl.Failure, "exists");
-
-        (await CtlAsync("a", "put", "/db/main/members/pg1", "{}", "--ttl=600")).AssertSuccess();
-        await ExpectAsync("a", "Pause Patroni");
 
         File.Move(At("a.key"), At("moved.key"));
         await ExpectAsync("a", "a can't load its TLS files");

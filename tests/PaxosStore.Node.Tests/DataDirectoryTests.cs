@@ -20,7 +20,7 @@ public sealed class DataDirectoryTests : IDisposable
             first.Claim();
             var refused = Assert.Throws<MemberStartupException>(() => DataDirectory.Open(_path));
             Assert.Contains("in use by another process", refused.Message, StringComparison.Ordinal);
-            Assert.Contains("--data-dir", refused.Message, StringComparison.Ordinal);
+            Assert.Contains("another data directory", refused.Message, StringComparison.Ordinal);
         }
 
         DataDirectory.Open(_path).Dispose();

@@ -174,8 +174,7 @@ internal static class AuthCommands
                     + "First give each a user and its "
                     + "credentials, and restart it. A member can't see a password while authentication is disabled, so "
                     + $"then add {ClientCensus.AllowLockout.Name}. If it was only a command, such as one of etcdctl, "
-                    + "add that flag now or wait a minute"
-                    + (cluster.MayServePatroni ? $". {Finding.PatroniRestart}" : "")
+                    + $"add that flag now or wait a minute. {Finding.PatroniRestart}"
             );
         }
     }

@@ -44,7 +44,7 @@ internal static class AgreementChecks
             let values = DescribeDifference(members, status => status.Options.GetValueOrDefault(option, "the default"))
             where values is not null
             select Problem(
-                $"the members differ in --{option}: {values}",
+                $"the members differ in {cluster.Options.Of(option)}: {values}",
                 "Give all of them the same value, and restart one member at a time."
             );
         return problems.Concat(cluster.NotChecked()).DefaultIfEmpty(Ok("the options that members must share agree"));

@@ -1,3 +1,4 @@
+using PaxosStore.Platform.Options;
 using static PaxosStore.Diagnostics.Finding;
 
 namespace PaxosStore.Diagnostics.Checks;
@@ -24,7 +25,8 @@ internal static class BackupChecks
 
         var problem = Problem(
             "no member has a backup schedule",
-            "Start the members with --backup-dir, or run 'paxosctl snapshot save' regularly."
+            $"Start the members with {cluster.Options.Of("backup-dir")}, or run 'paxosctl snapshot save' "
+                + "regularly."
         );
         return findings.DefaultIfEmpty(problem with { IsSetup = true });
     }
@@ -42,7 +44,8 @@ internal static class BackupChecks
             where found.Status.Bucket?.Error is not null
             select Problem(
                 $"member {found.Member.Name} can't upload backups: {found.Status.Bucket?.Error}",
-                "It tries again within a minute. Requests and the backups in --backup-dir go on.",
+                "It tries again within a minute. "
+                    + $"Requests and the backups in {cluster.Options.Of("backup-dir")} go on.",
                 found.Member
             );
 
@@ -83,8 +86,8 @@ internal static class BackupChecks
                 ? $"the last backup of {member.Name} is {Units.Duration(seconds)} old, but its interval is "
                     + Units.Duration(interval.TotalSeconds)
                 : $"member {member.Name} has no backup yet",
-            "Its log gives the reason after 'a scheduled backup failed'. Check that --backup-dir is writable and has "
-                + "free space. Until then, save one yourself.",
+            "Its log gives the reason after 'a scheduled backup failed'. Check that "
+                + $"{cluster.Options.Of("backup-dir")} is writable and has free space. Until then, save one yourself.",
             member
         );
         return cluster.NeedsQuorum(problem with { Command = "paxosctl snapshot save FILE" });

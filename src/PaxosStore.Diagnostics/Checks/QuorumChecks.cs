@@ -1,3 +1,4 @@
+using PaxosStore.Platform.Options;
 using static PaxosStore.Diagnostics.Diagnosis;
 using static PaxosStore.Diagnostics.Finding;
 
@@ -69,8 +70,8 @@ internal static class QuorumChecks
         var advice = string.Join(", ", replaced.Distinct()) is { Length: > 0 } names
             ? $"{reference.ClusterId:x} has replaced the cluster of {names} by a recovery or a restore. Stop those "
                 + "members now, and keep their directories (docs/operate/recovery.md)."
-            : "Check the endpoints and each member's --initial-cluster. If one cluster was bootstrapped by mistake, "
-                + "stop its members, and keep their directories.";
+            : $"Check the endpoints and each member's {cluster.Options.Of("initial-cluster")}. If one cluster was "
+                + "bootstrapped by mistake, stop its members, and keep their directories.";
         var problem = Problem(
             $"{clusters.Count} different clusters answer: {string.Join("; ", clusters)}",
             $"Clients that reach both see different data. {advice}"

@@ -1,4 +1,5 @@
 using PaxosStore.Kv.Auth;
+using PaxosStore.Platform.Options;
 using static PaxosStore.Diagnostics.Diagnosis;
 using static PaxosStore.Diagnostics.Finding;
 
@@ -51,8 +52,9 @@ internal static class SecurityChecks
                 cluster.Started.Where(member => member.Info.ClientUrls.Any(IsCleartext)),
                 "client traffic crosses the network unencrypted at",
                 cluster.IsEmbedded
-                    ? "Set --cert-file and --key-file, and add an https:// URL on another port to ListenClientUrl "
-                        + "(docs/use/dotnet/embedded.md). Remove the http:// URL only when all clients have moved."
+                    ? "Set Settings:cert-file and Settings:key-file, and add an https:// URL on another port to "
+                        + "ListenClientUrl (docs/use/dotnet/embedded.md). Remove the http:// URL only when all clients "
+                        + "have moved."
                     : "Create certificates (docs/operate/security.md), and add an https:// URL on another port to "
                         + "--listen-client-urls. Remove the http:// URL only when all clients have moved."
             ),
@@ -65,7 +67,7 @@ internal static class SecurityChecks
             Report(
                 cluster.Members.Where(m => Has(m, CertificateKind.PeerPort) && !Has(m, CertificateKind.PeerCa)),
                 "the peer port does not check certificates at",
-                "Set --peer-trusted-ca-file, so that only members can vote."
+                $"Set {cluster.Options.Of("peer-trusted-ca-file")}, so that only members can vote."
             ),
         ];
         return problems
@@ -115,8 +117,8 @@ internal static class SecurityChecks
             group lockout by lockout.Client?.Describe() ?? "a client" into same
             select Problem(
                 $"{same.Key} was working, and can no longer sign in: {same.First().Reason}",
-                "Give that client valid credentials, or undo the last change of users, certificates or options."
-                    + cluster.ForPatroni("A Patroni that can't sign in demotes its primary")
+                "Give that client valid credentials, or undo the last change of users, certificates or options. "
+                    + "If it is Patroni, it demotes its primary until then."
             );
     }
 
@@ -137,8 +139,7 @@ internal static class SecurityChecks
         {
             yield return Problem(
                 $"the rotation of the CA is unfinished, so the old CA is still trusted by {Names(members)}",
-                "Give the clients their new files, and run 'paxosctl tls rotate-ca' again."
-                    + cluster.ForPatroni(PatroniRestart),
+                "Give the clients their new files, and run 'paxosctl tls rotate-ca' again. " + $"{PatroniRestart}.",
                 members
             );
         }
@@ -211,8 +212,8 @@ internal static class SecurityChecks
         {
             yield return Problem(
                 $"clients need a certificate at {Names(requires[true])}, but not at {Names(requires[false])}",
-                "When all clients have certificates, give all members the same --trusted-ca-file and "
-                    + "--client-cert-auth.",
+                "When all clients have certificates, give all members the same "
+                    + $"{cluster.Options.Of("trusted-ca-file")} and {cluster.Options.Of("client-cert-auth")}.",
                 [.. requires[false]]
             ) with
             {
@@ -226,9 +227,8 @@ internal static class SecurityChecks
         if (state.OpenApis.Contains(ClientApi.Etcd))
         {
             var advice =
-                "First give each client a user and its credentials."
-                + cluster.ForPatroni($"A Patroni without them would demote its primary. {PatroniRestart}")
-                + " Then run 'paxosctl user add root' and 'paxosctl auth enable'.";
+                $"First give each client a user and its credentials. {PatroniRestart}. "
+                + "Then run 'paxosctl user add root' and 'paxosctl auth enable'.";
             return [Problem("authentication is disabled, so every client that can connect has full access", advice)];
         }
 
@@ -265,16 +265,22 @@ internal static class SecurityChecks
             CertificateKind.ClientPort
                 when member?.Last?.Status is { ClientTls: { } client, PeerTls: { } peer }
                     && !peer.Authorities.Any(ca => ca.StartsWith(client.Issuer, StringComparison.Ordinal)) => (
-                $"--cert-file of {member.Name}",
+                $"{cluster.Options.Of("cert-file")} of {member.Name}",
                 $"Get a new one from its issuer, {client.Issuer}, and replace the file. Members need no restart."
             ),
-            CertificateKind.ClientPort => ($"--cert-file of {member?.Name}", CopyToMember),
-            CertificateKind.PeerPort => ($"--peer-cert-file of {member?.Name}", CopyToMember),
-            CertificateKind.ClientCa => ($"--trusted-ca-file of {member?.Name}", ReplaceAuthority),
-            CertificateKind.PeerCa => ($"--peer-trusted-ca-file of {member?.Name}", ReplaceAuthority),
+            CertificateKind.ClientPort => ($"{cluster.Options.Of("cert-file")} of {member?.Name}", CopyToMember),
+            CertificateKind.PeerPort => ($"{cluster.Options.Of("peer-cert-file")} of {member?.Name}", CopyToMember),
+            CertificateKind.ClientCa => (
+                $"{cluster.Options.Of("trusted-ca-file")} of {member?.Name}",
+                ReplaceAuthority
+            ),
+            CertificateKind.PeerCa => (
+                $"{cluster.Options.Of("peer-trusted-ca-file")} of {member?.Name}",
+                ReplaceAuthority
+            ),
             _ => (
                 $"the certificate of a client{caller}",
-                Renew + $"make the client connect with the new file.{cluster.ForPatroni(PatroniRestart)}"
+                Renew + $"make the client connect with the new file. {PatroniRestart}."
             ),
         };
         return Problem($"{name} {DescribeExpiry(file, cluster)}", advice, member is null ? [] : [member]);

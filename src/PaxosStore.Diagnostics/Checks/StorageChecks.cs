@@ -1,4 +1,5 @@
 using PaxosStore.Kv.Machine;
+using PaxosStore.Platform.Options;
 using static PaxosStore.Diagnostics.Finding;
 
 namespace PaxosStore.Diagnostics.Checks;
@@ -42,7 +43,7 @@ internal static class StorageChecks
     public static IEnumerable<Finding> CheckSpace(Diagnosis cluster)
     {
         var findings = cluster
-            .Reporting.SelectMany(found => CheckDisk(found.Member, found.Status.Storage))
+            .Reporting.SelectMany(found => CheckDisk(cluster, found.Member, found.Status.Storage))
             .Concat(cluster.NotChecked(status => status.Storage.FreeBytes is not null));
         if (cluster.State is not { } state)
         {
@@ -78,7 +79,7 @@ internal static class StorageChecks
             (seen.NearLimits?.Any(part => part.Name is not null) == true, seen.Own.State?.Revision)
         );
         var nearLimits = source?.NearLimits ?? [];
-        findings = findings.Concat(nearLimits.Select(AdviseOnLimit).Select(cluster.NeedsQuorum));
+        findings = findings.Concat(nearLimits.Select(part => AdviseOnLimit(cluster, part)).Select(cluster.NeedsQuorum));
 
         var leastFree = cluster.Reporting.Min(found => found.Status.Storage.FreeBytes) ?? 0;
         var fewRepairs =
@@ -107,7 +108,7 @@ internal static class StorageChecks
             .DefaultIfEmpty(Ok("no alarm is active"));
     }
 
-    private static IEnumerable<Finding> CheckDisk(MemberCondition member, StorageStatus storage)
+    private static IEnumerable<Finding> CheckDisk(Diagnosis cluster, MemberCondition member, StorageStatus storage)
     {
         if (storage.MissingBytes > 0)
         {
@@ -134,7 +135,7 @@ internal static class StorageChecks
             yield return Problem(
                 $"the history of {member.Name} is shorter than configured: {storage.ShortHistory}",
                 "Only a backup can undo those changes. Find the busiest client with 'paxosctl top'. If the load is "
-                    + "normal, give the history more space, or lower --history-retention.",
+                    + $"normal, give the history more space, or lower {cluster.Options.Of("history-retention")}.",
                 member
             );
         }
@@ -225,13 +226,14 @@ internal static class StorageChecks
     private static string DescribeRepairs(MemberCondition member, StorageStatus storage) =>
         $"member {member.Name} has repaired {storage.RepairedValues} of its values since its start";
 
-    private static Finding AdviseOnLimit(NearLimit part)
+    private static Finding AdviseOnLimit(Diagnosis cluster, NearLimit part)
     {
-        const string RaiseBoth = "raise --quota-backend-bytes and the memory limit on every member.";
+        var quota = cluster.Options.Of("quota-backend-bytes");
+        var raiseBoth = $"raise {quota} and the memory limit on every member.";
         var (used, max) = (Units.Size(part.Used), Units.Size(part.Max));
         var isMemory = part.Kind is LimitKind.PrefixMemory or LimitKind.RestMemory or LimitKind.ReservedMemory;
         var (unit, option) = isMemory ? (" of memory", " --memory") : ("", "");
-        var raise = $"raise {(isMemory ? "the memory limit" : "--quota-backend-bytes")} on every member.";
+        var raise = $"raise {(isMemory ? "the memory limit" : quota)} on every member.";
         return part.Kind switch
         {
             LimitKind.Leases => Problem(
@@ -239,11 +241,11 @@ internal static class StorageChecks
                     + $"no more than {part.Max}",
                 "If the client leaks them, end those without a key with 'paxosctl lease revoke --unused --owner "
                     + $"{SafeText.Quote(part.Name ?? "NAME")}'; 'paxosctl lease list' shows the owners. "
-                    + $"Otherwise {RaiseBoth}"
+                    + $"Otherwise {raiseBoth}"
             ),
             LimitKind.Catalog => Problem(
                 $"Consul's catalog takes {used} of its share of {max}",
-                $"Remove unused services, sessions and tokens, or {RaiseBoth}"
+                $"Remove unused services, sessions and tokens, or {raiseBoth}"
             ),
             LimitKind.RestBytes or LimitKind.RestMemory => Problem(
                 $"the data without a quota takes {used} of the {max}{unit} that the quotas leave",
@@ -275,7 +277,7 @@ internal static class StorageChecks
     /// <summary>A compaction ends the watches that lag, so only a store that it would help gets that advice.</summary>
     private static Finding AdviseOnSpace(Diagnosis cluster, StateStatus state, string message)
     {
-        var raise = state.IsAlmostFull ? "--quota-backend-bytes" : "the memory limit";
+        var raise = state.IsAlmostFull ? cluster.Options.Of("quota-backend-bytes") : "the memory limit";
         if (state.NeedsCompaction)
         {
             var advice =
@@ -310,7 +312,7 @@ internal static class StorageChecks
             );
         if (alarm.Kind == AlarmKind.NoSpace && rest is not null)
         {
-            return AdviseOnLimit(rest) with { Message = $"{NoSpace} outside the quotas" };
+            return AdviseOnLimit(cluster, rest) with { Message = $"{NoSpace} outside the quotas" };
         }
 
         var named = cluster.Members.Where(member => member.Id == alarm.MemberId).ToList();

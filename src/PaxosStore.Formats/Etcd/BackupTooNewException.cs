@@ -6,5 +6,5 @@ namespace PaxosStore.Formats.Etcd;
 public sealed class BackupTooNewException(long level, int maxLevel)
     : FormatException(
         $"it needs feature level {level}, but this program supports only level {maxLevel}: use the version that wrote "
-            + "it, without --max-feature-level, or a backup from before the upgrade"
+            + "it, without max-feature-level, or a backup from before the upgrade"
     );

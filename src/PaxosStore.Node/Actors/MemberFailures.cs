@@ -2,6 +2,7 @@ using System.Reflection;
 using Akka.Actor;
 using PaxosStore.Consensus;
 using PaxosStore.Node.Runtime;
+using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Node.Actors;
 
@@ -29,8 +30,8 @@ internal static class MemberFailures
     public static MemberFailure Removed(MemberContext context) =>
         new(
             $"member {context.Self} ('{context.Settings.Name}') was removed from the cluster. To rejoin, move away "
-                + $"{context.Settings.DataDirectory}, run 'paxosctl member add', and start the member with --join and "
-                + "the peer URL of a member"
+                + $"{context.Settings.DataDirectory}, run 'paxosctl member add', and start the member with "
+                + $"{context.Settings.Names.Of("join")} and the peer URL of a member"
                 + (
                     context.Settings.Sql is null
                         ? ""

@@ -10,8 +10,8 @@ namespace PaxosStore.Node.Hosting;
 internal static class AkkaOverrides
 {
     private const string OwnTransport =
-        "members use a transport of their own, in which heartbeats overtake data. Set its address with "
-        + "--listen-peer-urls and --initial-advertise-peer-urls, and its TLS with --peer-cert-file";
+        "members use a transport of their own, in which heartbeats overtake data. Set its address with the member's "
+        + "peer URLs, and its TLS with the option peer-cert-file";
 
     private const string OwnFormat = "members read only their own format of messages";
 
@@ -22,11 +22,11 @@ internal static class AkkaOverrides
         ("akka.remote.enabled-transports", OwnTransport),
         ("akka.remote.peers.transport-class", OwnTransport),
         ("akka.remote.peers.applied-adapters", "large messages go directly to the connection, past any adapter"),
-        ("akka.remote.peers.hostname", "--listen-peer-urls sets it"),
-        ("akka.remote.peers.port", "--listen-peer-urls sets it"),
-        ("akka.remote.peers.public-hostname", "peers reach a member only at its --initial-advertise-peer-urls"),
-        ("akka.remote.peers.public-port", "peers reach a member only at its --initial-advertise-peer-urls"),
-        ("akka.persistence.journal.plugin", "a start reads only the journal that --storage-connection chooses"),
+        ("akka.remote.peers.hostname", "the peer URL on which the member listens sets it"),
+        ("akka.remote.peers.port", "the peer URL on which the member listens sets it"),
+        ("akka.remote.peers.public-hostname", "peers reach a member only at its advertised peer URL"),
+        ("akka.remote.peers.public-port", "peers reach a member only at its advertised peer URL"),
+        ("akka.persistence.journal.plugin", "a start reads only the journal that storage-connection chooses"),
     ];
 
     private static readonly (string Key, string Reason)[] MustBeOff =

@@ -191,7 +191,7 @@ internal sealed class LogApplier(
         {
             throw new MemberStartupException(
                 $"the cluster is at feature level {level}, but this member supports only level "
-                    + $"{MaxFeatureLevel}: run a newer version, or remove --max-feature-level"
+                    + $"{MaxFeatureLevel}: run a newer version, or remove the option max-feature-level"
             );
         }
 

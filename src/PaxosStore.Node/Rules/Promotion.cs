@@ -34,7 +34,8 @@ internal static class Promotion
         {
             return new(
                 KvErrorCode.MemberDoesNotFit,
-                "it supports a lower feature level than the voters: run a newer version, or remove --max-feature-level"
+                "it supports a lower feature level than the voters: run a newer version, or remove the option "
+                    + "max-feature-level"
             );
         }
 
@@ -51,7 +52,7 @@ internal static class Promotion
         {
             return new(
                 KvErrorCode.MemberDoesNotFit,
-                "its --auto-compaction-retention would shorten the history: give it the retention of the voters"
+                "its auto-compaction-retention would shorten the history: give it the retention of the voters"
             );
         }
 
@@ -60,7 +61,7 @@ internal static class Promotion
         {
             return new(
                 KvErrorCode.MemberDoesNotFit,
-                "its --auto-compaction-retention of 0 would count the history against the quota, and fill the store: "
+                "its auto-compaction-retention of 0 would count the history against the quota, and fill the store: "
                     + "give it the retention of the voters"
             );
         }
@@ -75,7 +76,7 @@ internal static class Promotion
             return new(
                 KvErrorCode.MemberDoesNotFit,
                 $"its quota of {Units.Size(own.QuotaBytes)} is too small for the cluster's data and history: give it "
-                    + "the --quota-backend-bytes and the disk of a voter"
+                    + "the quota-backend-bytes and the disk of a voter"
             );
         }
 

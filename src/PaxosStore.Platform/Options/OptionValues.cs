@@ -23,6 +23,9 @@ public sealed class OptionValues : Dictionary<string, ConfiguredValue>
     /// <summary>The options that supply the defaults.</summary>
     public IReadOnlyDictionary<string, ConfigOption> Options { get; init; } = OptionFile.Reference;
 
+    /// <summary>How messages name the options.</summary>
+    public OptionNames Names { get; init; }
+
     /// <summary>
     /// Returns the configured value of an option, or its default. An option without either is an empty list, an empty
     /// text, or null.
@@ -76,11 +79,11 @@ public sealed class OptionValues : Dictionary<string, ConfiguredValue>
 
     /// <summary>Sets a value.</summary>
     public void Set<T>(OptionKey<T> option, T value)
-        where T : notnull => this[option.Name] = new ConfiguredValue(value, option.Flag);
+        where T : notnull => this[option.Name] = new ConfiguredValue(value, Names.Of(option.Name));
 
     /// <summary>Parses and sets an option's value, as its flag does.</summary>
     /// <exception cref="MemberStartupException">The text is invalid.</exception>
-    public void Read(string name, string text) => Read(Options[name], text, Options[name].Flag);
+    public void Read(string name, string text) => Read(Options[name], text, Names.Of(name));
 
     /// <summary>Parses and sets an option's value, replacing any earlier value.</summary>
     /// <exception cref="MemberStartupException">The text is invalid.</exception>

@@ -127,7 +127,7 @@ internal sealed class MemberRules<TFacts>
         {
             Roles.ProposerDriver.Proposer.MayPromote = id =>
                 Promotion.FindObstacle(((IProposerInputs)Facts).Applied.View, Facts.Newest, id) is not { } obstacle
-                || obstacle.Advice.Contains("--quota-backend-bytes", StringComparison.Ordinal);
+                || obstacle.Advice.Contains("quota-backend-bytes", StringComparison.Ordinal);
         }
 
         if (_defects is { Disk: DiskDefect.WritesWithoutFreeSpace } or { Files: FileDefect.VotesOnFullDisk })

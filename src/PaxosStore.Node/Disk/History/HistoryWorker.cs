@@ -387,12 +387,12 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
         var expiredAt = view.LogTime - _host.Retention;
         if (_lost is { } lost && lost.HistoryId == id && lost.LogTime > expiredAt && !(lost.IsForDisk && hasFreeSpace))
         {
-            var limit = lost.IsForDisk ? "the free disk space" : "--history-max-bytes";
+            var limit = lost.IsForDisk ? "the free disk space" : "history-max-bytes";
             return $"the changes through revision {lost.Through} did not fit into {limit}";
         }
 
         return _files.GetRuns(id).Where(run => run.IsThinned).Max(run => (long?)run.Revisions.Through) is { } through
-            ? $"the largest author's old values through revision {through} did not fit into --history-max-bytes"
+            ? $"the largest author's old values through revision {through} did not fit into history-max-bytes"
             : null;
     }
 
@@ -565,7 +565,7 @@ internal sealed partial class HistoryWorker : IHistoryStore, IDisposable
         271,
         LogLevel.Warning,
         "the history files are full, so the oldest changes of their largest author={Author} can no longer be undone; "
-            + "stop that client, or raise --history-max-bytes"
+            + "stop that client, or raise the option history-max-bytes"
     )]
     private static partial void LogThinned(ILogger log, string author);
 }

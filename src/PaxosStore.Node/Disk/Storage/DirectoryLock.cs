@@ -186,7 +186,7 @@ internal sealed class DirectoryLock(string path) : IDisposable
         {
             throw new MemberStartupException(
                 $"data directory {path} is in use by another process or can't be opened ({e.Message}): stop "
-                    + "that process or choose another with --data-dir"
+                    + "that process or choose another data directory"
             );
         }
     }

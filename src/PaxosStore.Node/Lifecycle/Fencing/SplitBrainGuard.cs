@@ -9,6 +9,7 @@ using PaxosStore.Node.Network.Tls;
 using PaxosStore.Node.Network.Transport;
 using PaxosStore.Node.Network.Wire;
 using PaxosStore.Node.Runtime;
+using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Node.Lifecycle.Fencing;
 
@@ -284,7 +285,8 @@ internal sealed class SplitBrainGuard(
     {
         var file = directory.PathOf(DataFileNames.Fenced);
         var other = $"cluster {fence.By.ClusterId:x} at {fence.PeerUrl}";
-        var rejoin = $"move {directory.Path} away, and start the member with --join {fence.PeerUrl}";
+        var join = context.Settings.Names.Of("join");
+        var rejoin = $"move {directory.Path} away, and start the member with {join} {fence.PeerUrl}";
         var kind = GetMembers().Find(context.Self)?.Kind switch
         {
             MemberKind.Standby => "--standby ",

@@ -235,7 +235,7 @@ internal sealed class JoinAttempt
         return other.BootstrapDigest is null || other.BootstrapDigest == _request.BootstrapDigest
             ? $"'{_request.Name}' has an empty directory too"
             : $"'{_request.Name}' has an empty directory too, but does not bootstrap the same cluster "
-                + "(initial members need the same --initial-cluster, --initial-cluster-token and backup)";
+                + "(initial members need the same list of members, initial-cluster-token and backup)";
     }
 
     /// <summary>

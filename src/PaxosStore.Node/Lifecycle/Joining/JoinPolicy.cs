@@ -121,7 +121,7 @@ internal sealed record JoinPolicy
         {
             return (
                 entry?.Directory is null ? JoinVerdict.NotMember : JoinVerdict.Refused,
-                "the cluster has a different --initial-cluster-token: use the same token as the other members"
+                "the cluster has a different initial-cluster-token: use the same token as the other members"
             );
         }
 
@@ -130,7 +130,7 @@ internal sealed record JoinPolicy
             return (
                 JoinVerdict.Refused,
                 $"member '{request.Name}' has the peer URL {namesake.Address}: start this one there, give it another "
-                    + $"--name, or run 'paxosctl member update {SafeText.Quote(request.Name)} {request.PeerUrl}' if "
+                    + $"name, or run 'paxosctl member update {SafeText.Quote(request.Name)} {request.PeerUrl}' if "
                     + "that one is gone"
             );
         }
@@ -169,7 +169,7 @@ internal sealed record JoinPolicy
         {
             return (
                 JoinVerdict.Refused,
-                $"{request.PeerUrl} belongs to member '{name}': start this one with that --name, or remove the "
+                $"{request.PeerUrl} belongs to member '{name}': start this one with that name, or remove the "
                     + $"member first (paxosctl member remove {SafeText.Quote(name)})"
             );
         }
@@ -186,9 +186,9 @@ internal sealed record JoinPolicy
             };
             return (
                 JoinVerdict.Refused,
-                $"{who} belongs to another data directory, and --auto-join is off: restore that directory, or run "
-                    + $"'paxosctl member remove {old.Id}' and 'paxosctl member add {kind}{request.PeerUrl}', and start "
-                    + "this member again"
+                $"{who} belongs to another data directory, and the option auto-join is off: restore that directory, "
+                    + $"or run 'paxosctl member remove {old.Id}' and 'paxosctl member add {kind}{request.PeerUrl}', "
+                    + "and start this member again"
             );
         }
 

@@ -277,7 +277,7 @@ internal sealed partial class Housekeeper(
         9072,
         LogLevel.Information,
         "the cluster is at feature level {Level}, and this version serves from level {MinLevel} on, so it waits until "
-            + "a majority runs it. If other members run an older version or with a lower --max-feature-level, stop "
+            + "a majority runs it. If other members run an older version or with a lower max-feature-level, stop "
             + "them all, and start them with this version"
     )]
     private static partial void LogOutdated(ILogger log, int level, int minLevel);
@@ -310,7 +310,7 @@ internal sealed partial class Housekeeper(
         112,
         LogLevel.Warning,
         "alarm NOSPACE: the store refuses new data used={UsedBytes} quota={QuotaBytes}; delete data and compact, "
-            + "or raise --quota-backend-bytes on all members"
+            + "or raise the option quota-backend-bytes on all members"
     )]
     private static partial void LogFull(ILogger log, long usedBytes, long quotaBytes);
 
@@ -319,7 +319,7 @@ internal sealed partial class Housekeeper(
         LogLevel.Information,
         "the history was deleted for newer data before its retention ended: compacted to revision={Revision} "
             + "data={DataBytes} quota={QuotaBytes} memory={MemoryBytes}; undo now depends on the history files. To "
-            + "let watches reach further back, raise --quota-backend-bytes or the memory limit on all members"
+            + "let watches reach further back, raise the option quota-backend-bytes or the memory limit on all members"
     )]
     private static partial void LogEarlyCompaction(
         ILogger log,

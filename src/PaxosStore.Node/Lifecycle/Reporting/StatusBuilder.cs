@@ -33,7 +33,6 @@ internal sealed class StatusBuilder(
     private readonly long _incarnation = Random.Shared.NextInt64();
     private readonly Lookback<long> _appliedSlots = new(AgedStatus.MaxAge + TimeSpan.FromSeconds(1), 0);
     private readonly Lookback<TimeSpan> _cpuTimes = new(TimeSpan.FromSeconds(5), Environment.CpuUsage.TotalTime);
-    private readonly PatroniSighting _patroni = new();
     private ImmutableList<(string User, TimeSpan At)> _questions = [];
     private volatile ApiDescriber? _describeApis;
     private Sample? _sample;
@@ -107,7 +106,6 @@ internal sealed class StatusBuilder(
         {
             Generation = facts.Generation ?? default,
             AwaitedStandbys = facts.Fencing.AwaitedStandbys,
-            LacksPatroni = !_patroni.IsSeen(applied.View, now),
             LacksVote = store.LacksVote,
             LeaderId = facts.Leader?.Value ?? 0,
             Term = applied.View.Term,

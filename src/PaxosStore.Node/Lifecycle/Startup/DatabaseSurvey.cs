@@ -130,8 +130,8 @@ internal sealed class DatabaseSurvey(
 
     private static MemberStartupException Unusable(DatabaseError error) =>
         new(
-            $"the journal's database can't be used ({error.Reason}): check the database and --storage-connection, "
-                + "then try again"
+            $"the journal's database can't be used ({error.Reason}): check the database and the option "
+                + "storage-connection, then try again"
         );
 
     /// <summary>Repeats a read that an outage or a dropped connection interrupts. A lasting error is thrown.</summary>

@@ -29,12 +29,6 @@ internal sealed record JoinResult(JoinStep? Step);
 /// </remarks>
 internal sealed class MemberStart
 {
-    private const string EmptyDirectory =
-        "the data directory is empty and --auto-bootstrap is off, so this member waits for a running cluster. If its "
-        + "cluster runs, check the network, and name a running member in --join unless --initial-cluster does. If the "
-        + "cluster is lost, restore a backup (paxosctl offline restore --replace). Only for a new, empty cluster, run "
-        + "'paxosctl init' and 'paxosctl deploy', or stop each initial member and run 'paxosctl offline bootstrap'";
-
     private readonly DataDirectory _directory;
     private readonly ILogger _log;
     private readonly DatabaseSurvey? _database;
@@ -87,7 +81,7 @@ internal sealed class MemberStart
 
         if (plan.LacksBootstrapRequest)
         {
-            WaitReason = EmptyDirectory;
+            WaitReason = Refusals.EmptyDirectory(flags.Names);
             log.Joining(WaitReason);
         }
 
@@ -325,6 +319,7 @@ internal sealed class MemberStart
         };
         return new StartFlags(Path.TrimEndingDirectorySeparator(settings.DataDirectory), initialMember)
         {
+            Names = settings.Names,
             Now = TimeProvider.System.GetUtcNow(),
             BootstrapDigest = settings.BootstrapDigest,
             AutoBootstrap = settings.AutoBootstrap,

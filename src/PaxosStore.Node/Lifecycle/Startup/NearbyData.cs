@@ -1,3 +1,5 @@
+using PaxosStore.Platform.Options;
+
 namespace PaxosStore.Node.Lifecycle.Startup;
 
 /// <summary>Looks outside an empty data directory for a sign that the member has had data.</summary>
@@ -21,7 +23,8 @@ internal static class NearbyData
             return DirectorySurvey.FindForeignStore(twin) == ForeignStore.Etcd
                 ? $"{twin} holds the data of etcd. To import that, run 'paxosctl offline restore "
                     + $"{SafeText.Quote(twin)} --data-dir {SafeText.Quote(directory)}'"
-                : $"{twin} holds a store. To use that, start with --data-dir {SafeText.Quote(twin)}";
+                : $"{twin} holds a store. To use that, start with {settings.Names.Of("data-dir")} "
+                    + SafeText.Quote(twin);
         }
 
         var backup = FindBackupIn(directory) ?? backups?.FindEarlierBackup(settings.Name, cancellation);

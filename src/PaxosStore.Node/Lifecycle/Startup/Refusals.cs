@@ -1,4 +1,5 @@
 using PaxosStore.Node.Disk.Storage;
+using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Node.Lifecycle.Startup;
 
@@ -11,21 +12,30 @@ internal static class Refusals
     private const string Restore = "restore a backup into an empty directory (paxosctl offline restore --replace)";
     private const string ReplaceOrRestore = $"{Replace} Otherwise {Restore}";
 
-    public static StartRefusal NoPeerToJoin { get; } =
-        new("this member must join a running cluster, but knows no other member: set --join to the peer URL of one");
+    public static string EmptyDirectory(OptionNames names) =>
+        $"the data directory is empty and {names.Of("auto-bootstrap")} is off, so this member waits for a running "
+        + $"cluster. If its cluster runs, check the network, and name a running member in {names.Of("join")} unless "
+        + $"{names.Of("initial-cluster")} does. If the cluster is lost, restore a backup (paxosctl offline restore "
+        + "--replace). Only for a new, empty cluster, run 'paxosctl init' and 'paxosctl deploy', or stop each initial "
+        + "member and run 'paxosctl offline bootstrap'";
+
+    public static StartRefusal NoPeerToJoin(StartFlags flags) =>
+        new(
+            $"this member must join a running cluster, but knows no other member: set {flags.Names.Of("join")} to the "
+                + "peer URL of one"
+        );
 
     public static StartRefusal RestoreWhileJoining(StartFlags flags) =>
         new(
             $"{flags.Directory} holds a backup, so this member would restore a cluster of its own instead of joining "
-                + "one. To restore, list all members in --initial-cluster, and remove --join and "
-                + "--initial-cluster-state. To join, empty the directory"
+                + $"one. To restore, list all members in {flags.Names.Of("initial-cluster")}, and remove "
+                + $"{JoinOptions(flags)}. To join, empty the directory"
         );
 
     public static StartRefusal BootstrapWhileJoining(StartFlags flags) =>
         new(
             $"'paxosctl offline bootstrap' has marked {flags.Directory}, but the flags make this member join a running "
-                + "cluster. To bootstrap one, remove --join and --initial-cluster-state. To join, "
-                + "delete bootstrap.json there"
+                + $"cluster. To bootstrap one, remove {JoinOptions(flags)}. To join, delete bootstrap.json there"
         );
 
     public static StartRefusal FeatureLevel(StartFlags flags, DirectoryIdentity identity) =>
@@ -61,16 +71,16 @@ internal static class Refusals
     public static StartRefusal OtherStorage(StartFlags flags, DirectoryIdentity identity) =>
         new(
             $"the member in {flags.Directory} keeps its journal in another kind of storage: start it "
-                + $"{(identity.Storage == JournalKind.Sql ? "with" : "without")} --storage-connection. To change the "
-                + $"storage, replace the member or {Restore}"
+                + $"{(identity.Storage == JournalKind.Sql ? "with" : "without")} "
+                + $"{flags.Names.Of("storage-connection")}. To change the storage, replace the member or {Restore}"
         );
 
     public static StartRefusal OtherMember(StartFlags flags, DirectoryIdentity identity, string address) =>
         new(
             $"{flags.Directory} belongs to member {identity.Owner.Self} ('{identity.Name}') at {address}, but "
-                + $"this one is '{flags.InitialMember.Name}' at {flags.PeerUrl}: start it with that --name and "
-                + "peer URL, or with another --data-dir. If the member has moved, keep its name and add "
-                + "--members-moved"
+                + $"this one is '{flags.InitialMember.Name}' at {flags.PeerUrl}: start it with that "
+                + $"{flags.Names.Of("name")} and peer URL, or with another {flags.Names.Of("data-dir")}. If the member "
+                + $"has moved, keep its name and add {flags.Names.Of("members-moved")}"
         );
 
     public static StartRefusal IdentityLost(StartFlags flags) =>
@@ -80,11 +90,11 @@ internal static class Refusals
                 + $"{flags.Directory}), or {Restore}"
         );
 
-    public static StartRefusal JournalMissing(DirectoryIdentity identity) =>
+    public static StartRefusal JournalMissing(StartFlags flags, DirectoryIdentity identity) =>
         new(
             $"member {identity.Owner.Self} ('{identity.Name}') has voted before, but the database of "
-                + "--storage-connection does not contain the member's journal, so the member must not vote again. "
-                + $"Check that option, and restore the journal if you can. {ReplaceOrRestore}"
+                + $"{flags.Names.Of("storage-connection")} does not contain the member's journal, so the member "
+                + $"must not vote again. Check that option, and restore the journal if you can. {ReplaceOrRestore}"
         );
 
     public static StartRefusal ForeignJournal(StartFlags flags, DirectoryIdentity identity, MemberIdentity owner) =>
@@ -112,11 +122,12 @@ internal static class Refusals
         new(
             $"the database holds this member's journal ({journal.PersistenceId}), but its data directory is missing: "
                 + $"{flags.Directory} is empty. The journal is only the end of the log; the snapshots and the large "
-                + "values were in the directory. If the directory still exists, mount it or name it in --data-dir, and "
-                + "start the member again. If it is lost, the member replaces itself once it reaches a majority that "
-                + "still has its data. Without such a majority, stop all members, and run 'paxosctl offline recover' "
-                + "on one that has its directory, or else restore a backup on each (paxosctl offline restore). A new, "
-                + "empty cluster needs another database or another --initial-cluster-token"
+                + "values were in the directory. If the directory still exists, mount it or name it in "
+                + $"{flags.Names.Of("data-dir")}, and start the member again. If it is lost, the member replaces "
+                + "itself once it reaches a majority that still has its data. Without such a majority, stop all "
+                + "members, and run 'paxosctl offline recover' on one that has its directory, or else restore a backup "
+                + "on each (paxosctl offline restore). A new, empty cluster needs another database or another "
+                + flags.Names.Of("initial-cluster-token")
         );
 
     public static string DataNearby(StartFlags flags, string found) =>
@@ -138,20 +149,23 @@ internal static class Refusals
 
     public static StartRefusal NestedStore(StartFlags flags, string nested) =>
         new(
-            $"{flags.Directory} holds no store, but its subdirectory does: start with --data-dir {SafeText.Quote(nested)}, "
-                + "or use an empty directory for a new cluster"
+            $"{flags.Directory} holds no store, but its subdirectory does: start with {flags.Names.Of("data-dir")} "
+                + $"{SafeText.Quote(nested)}, or use an empty directory for a new cluster"
         );
 
     public static StartRefusal ForeignData(StartFlags flags, ForeignStore store) =>
         new(
             store == ForeignStore.Etcd
                 ? $"{flags.Directory} holds the data of etcd. Import it with 'paxosctl offline restore "
-                    + $"{SafeText.Quote(flags.Directory)} --data-dir NEW', then start with that --data-dir. "
-                    + "Choose NEW outside "
-                    + "/var/lib/etcd, which a purge of etcd's package deletes"
+                    + $"{SafeText.Quote(flags.Directory)} --data-dir NEW', then start with that "
+                    + $"{flags.Names.Of("data-dir")}. Choose NEW outside /var/lib/etcd, which a purge of etcd's "
+                    + "package deletes"
                 : $"{flags.Directory} holds the data of {store}, whose files PaxosStore can't read: start with "
-                    + $"an empty --data-dir, then copy the data from the running {store}"
+                    + $"an empty {flags.Names.Of("data-dir")}, then copy the data from the running {store}"
         );
+
+    private static string JoinOptions(StartFlags flags) =>
+        $"{flags.Names.Of("join")} and {flags.Names.Of("initial-cluster-state")}";
 
     private static string DescribeWayBack(string directory, RestoreRequest request) =>
         request.RecoveredFrom is { } old

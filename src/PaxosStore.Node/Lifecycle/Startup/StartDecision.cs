@@ -7,6 +7,7 @@ using PaxosStore.Node.Disk.Journal;
 using PaxosStore.Node.Disk.Storage;
 using PaxosStore.Node.Lifecycle.Joining;
 using PaxosStore.Node.Network.Wire;
+using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Node.Lifecycle.Startup;
 
@@ -75,7 +76,7 @@ internal static class StartDecision
         var isRightDatabase = journal.Exists || disk.Rows.Any(row => row.Owner?.ClusterId == identity.Owner.ClusterId);
         if (!isRightDatabase && identity.Storage == JournalKind.Sql)
         {
-            return Refusals.JournalMissing(identity);
+            return Refusals.JournalMissing(flags, identity);
         }
 
         if (journal.Owners.FirstOrDefault(owner => owner != identity.Owner) is { } otherOwner)
@@ -225,7 +226,7 @@ internal static class StartDecision
             return Join(flags.BootstrapDigest, disk, flags) with { MayBootstrapByFlags = !disk.BootstrapRequested };
         }
 
-        return flags.HasPeers ? Join(bootstrapDigest: null, disk, flags) : Refusals.NoPeerToJoin;
+        return flags.HasPeers ? Join(bootstrapDigest: null, disk, flags) : Refusals.NoPeerToJoin(flags);
     }
 
     /// <summary>Plans the bootstrap of a cluster from a backup.</summary>
@@ -414,7 +415,8 @@ internal static class StartDecision
             {
                 Identity = identity with { Name = initialMember.Name },
                 Warning = flagsDiffer
-                    ? "--initial-cluster and --initial-cluster-token apply only at the first start"
+                    ? $"{flags.Names.Of("initial-cluster")} and {flags.Names.Of("initial-cluster-token")} apply only "
+                        + "at the first start"
                     : null,
             };
         }

@@ -1,5 +1,6 @@
 using PaxosStore.Consensus;
 using PaxosStore.Node.Disk.Storage;
+using PaxosStore.Platform.Options;
 
 namespace PaxosStore.Node.Lifecycle.Startup;
 
@@ -10,6 +11,9 @@ namespace PaxosStore.Node.Lifecycle.Startup;
 /// </param>
 internal sealed record StartFlags(string Directory, DirectoryIdentity InitialMember)
 {
+    /// <inheritdoc cref="MemberSettings.Names"/>
+    public OptionNames Names { get; init; }
+
     /// <summary>The wall clock at the start.</summary>
     public DateTimeOffset Now { get; init; }
 

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using PaxosStore.Platform.Options;
 using PaxosStore.Platform.Tls;
 
 namespace PaxosStore.Node.Network.Tls;
@@ -41,7 +42,7 @@ public static class SelfSigned
         {
             throw new MemberStartupException(
                 $"{settings.Flag("auto-tls")}: can't write a certificate to {directory} ({e.Message}): fix "
-                    + "its permissions, or choose another data directory with --data-dir"
+                    + $"its permissions, or choose another data directory with {settings.Names.Of("data-dir")}"
             );
         }
 

@@ -241,7 +241,7 @@ public sealed class JoinTests
     }
 
     [Theory]
-    [InlineData("token", "different --initial-cluster-token")]
+    [InlineData("token", "different initial-cluster-token")]
     [InlineData("name", "belongs to member 'c'")]
     [InlineData("stranger", "add it first (paxosctl member add url-x")]
     [InlineData("stranger with --join", "add it first (paxosctl member add url-x")]
