@@ -38,10 +38,11 @@ public sealed record ClientTlsOptions(TlsSettings Settings)
             SelfSignedYears = values.Get<int>("self-signed-cert-validity"),
         };
         var protocols = GetProtocolsBetween(
+            values.Names,
             values.Get<string>("tls-min-version"),
             values.Get<string?>("tls-max-version")
         );
-        var suites = ParseSuites(values.Get<string[]>("cipher-suites"), protocols);
+        var suites = ParseSuites(values, protocols);
         return new ClientTlsOptions(settings with { Protocols = protocols, CipherSuites = suites });
     }
 
@@ -56,29 +57,30 @@ public sealed record ClientTlsOptions(TlsSettings Settings)
             CipherSuites = CipherSuites.Count == 0 ? [] : [.. CipherSuites.Union(Tls13Suites)],
         };
 
-    private static SslProtocols GetProtocolsBetween(string min, string? max) =>
+    private static SslProtocols GetProtocolsBetween(OptionNames names, string min, string? max) =>
         (min, max) switch
         {
             ("TLS1.3", "TLS1.2") => throw new MemberStartupException(
-                "the option tls-min-version is newer than tls-max-version: no TLS version is allowed"
+                $"{names.Of("tls-min-version")} is newer than {names.Of("tls-max-version")}: no TLS version is allowed"
             ),
             ("TLS1.3", _) => SslProtocols.Tls13,
             (_, "TLS1.2") => SslProtocols.Tls12,
             _ => SslProtocols.Tls12 | SslProtocols.Tls13,
         };
 
-    private static TlsCipherSuite[] ParseSuites(string[] names, SslProtocols protocols)
+    private static TlsCipherSuite[] ParseSuites(OptionValues values, SslProtocols protocols)
     {
+        var names = values.Get<string[]>("cipher-suites");
         if (names.Length == 0)
         {
             return [];
         }
 
-        var suites = names.Select(ParseSuite).ToArray();
+        var suites = names.Select(name => ParseSuite(name, values.Names.Of("cipher-suites"))).ToArray();
         return protocols.HasFlag(SslProtocols.Tls13) ? [.. suites.Union(Tls13Suites)] : suites;
     }
 
-    private static TlsCipherSuite ParseSuite(string name)
+    private static TlsCipherSuite ParseSuite(string name, string option)
     {
         // Go omits the hash from these names.
         var full = name.EndsWith("_CHACHA20_POLY1305", StringComparison.Ordinal) ? name + "_SHA256" : name;
@@ -89,7 +91,7 @@ public sealed record ClientTlsOptions(TlsSettings Settings)
 
         var near = NameSuggestions.Find(full, Enum.GetNames<TlsCipherSuite>());
         throw new MemberStartupException(
-            $"the option cipher-suites: '{name}' is not known" + (near is null ? "" : $"; did you mean {near}?")
+            $"{option}: '{name}' is not known" + (near is null ? "" : $"; did you mean {near}?")
         );
     }
 }

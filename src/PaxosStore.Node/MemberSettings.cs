@@ -103,7 +103,7 @@ public sealed record MemberSettings
     internal TimeSpan ListenTime { get; init; } = DefaultListenTime;
 
     /// <inheritdoc cref="OptionValues.Names"/>
-    internal OptionNames Names { get; init; }
+    public OptionNames Names { get; init; }
 
     internal IPaxosObserver? Observer { get; init; }
 

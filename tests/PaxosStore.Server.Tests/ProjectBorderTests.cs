@@ -136,6 +136,8 @@ public class ProjectBorderTests
                 ("Embedded.Benchmark", "Benchmarks/Reports/Table.cs"),
                 ("S3", "Dialer.cs"),
                 ("S3", "OfflineChain.cs"),
+                ("Tools", "Patroni/PatroniCluster.cs"),
+                ("Tools", "Patroni/PatroniMember.cs"),
             ],
             linked.Order()
         );

@@ -20,12 +20,14 @@ public sealed class ReferenceConfTests
         var server = TestOptions.From();
         var embedded = Embedded.EmbeddedSettings.From(new EmbeddedOptions(), databases: null);
 
-        // The only intended difference: an embedded member opens no port unless it is asked to.
+        // The only intended differences: an embedded member opens no port unless it is asked to, and has no flags.
         var withoutPort = server.Member with
         {
             ListenClientUrls = [],
             AdvertiseClientUrls = [],
             ListensForPeers = false,
+            Names = OptionNames.Embedded,
+            PeerTls = server.Member.PeerTls with { Names = OptionNames.Embedded },
         };
         Assert.Equal(
             Describe(withoutPort, server.Apis.Etcd, server.Apis.Common),

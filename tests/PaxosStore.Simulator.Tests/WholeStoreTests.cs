@@ -7,7 +7,7 @@ public class WholeStoreTests
     [Fact]
     public void Clients_of_the_store_see_no_violation()
     {
-        var totals = Runs.Pass("store", 30);
+        var totals = Runs.Pass("store", 40);
 
         Assert.True(
             totals.Writes > 3_000 && totals.Reads > 700 && totals.WatchEvents > 600 && totals.Installed > 7,

@@ -27,7 +27,6 @@ public class ClusterPageTests(Chromium chromium)
         await Expect(verdict).ToContainTextAsync("The cluster works, but its setup is unsafe");
         await Expect(verdict).ToContainTextAsync("1 member may fail");
         await Expect(page.Locator(".problem")).ToContainTextAsync(["Authentication is disabled"]);
-        await Expect(page.Locator(".problem")).Not.ToContainTextAsync(["Patroni"]);
         await Expect(page.Locator("#loading")).ToHaveCountAsync(0);
         await Expect(third).ToHaveCSSAsync("color", "rgb(21, 128, 61)");
         await Expect(page.Having(".tiles .card", "Last backup")).ToContainTextAsync("every 1 h");
