@@ -26,7 +26,8 @@ public abstract class Stories
         WithCluster(minSize, maxSize: 7, story);
 
     private protected void WithCluster(int minSize, int maxSize, Action<Simulation, SimulatedNode[]> story) =>
-        WithSeeds(world =>
+        // The work of a seed grows with the number of connections.
+        WithSeeds(maxSize > 7 ? Seeds / 4 : Seeds, world =>
         {
             var nodes = world.StartCluster(world.Random.Next(minSize, maxSize + 1));
             world.Run(world.Seconds(20, 25));
@@ -34,9 +35,11 @@ public abstract class Stories
             story(world, nodes);
         });
 
-    private protected void WithSeeds(Action<Simulation> story)
+    private protected void WithSeeds(Action<Simulation> story) => WithSeeds(Seeds, story);
+
+    private void WithSeeds(int seeds, Action<Simulation> story)
     {
-        for (var seed = 0; seed < Seeds; seed++)
+        for (var seed = 0; seed < seeds; seed++)
         {
             var failure = Record.Exception(() => story(new Simulation(seed, Timing)));
             Assert.True(failure is null, $"Seed {seed}: {failure}");

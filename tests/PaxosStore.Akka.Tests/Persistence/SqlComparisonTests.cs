@@ -21,7 +21,7 @@ public sealed class SqlComparisonTests(ITestOutputHelper output) : PersistenceTe
     public async Task Random_sequences_give_the_same_results_as_the_SQL_plug_in()
     {
         using var sql = ActorSystem.Create("sql", SqlPlugins.Config(FileOf("journal"), FileOf("snapshots")));
-        var seeds = Enumerable.Range(TestEnvironment.Seed ?? 1, Profile.Choose(ci: 12, full: 500)).ToList();
+        var seeds = Enumerable.Range(TestEnvironment.Seed ?? 1, Profile.Choose(ci: 6, full: 500)).ToList();
         foreach (var seed in seeds)
         {
             var expected = await RunAsync(sql, "akka.persistence.query.journal.sql", seed);

@@ -11,19 +11,13 @@ namespace PaxosStore.Cluster.Tests.Availability;
 [Trait("Suite", "Long")]
 public class RealClientTests(ITestOutputHelper output)
 {
-    // In this row a member stays up and connected, so it must notice by itself that it has to send its clients away.
-    private static readonly Row Usual = new(Trouble.FullDisk, HitsLeader: false);
-
-    [SkippableFact]
-    public Task Programs_keep_what_they_keep_on_the_original_servers_while_a_disk_is_full() => CheckAsync([Usual]);
-
     /// <summary>
     /// A crowd needs the whole machine. During a pause, the libraries' own timers race against their leases.
     /// </summary>
     [SkippableFact]
     [Trait("Shard", "Nightly")]
-    public Task Programs_keep_what_they_keep_on_the_original_servers_in_other_trouble() =>
-        CheckAsync(Row.All.Where(row => row != Usual && row.Trouble is not (Trouble.Crowd or Trouble.Pause)));
+    public Task Programs_keep_what_they_keep_on_the_original_servers() =>
+        CheckAsync(Row.All.Where(row => row.Trouble is not (Trouble.Crowd or Trouble.Pause)));
 
     private async Task CheckAsync(IEnumerable<Row> rows)
     {

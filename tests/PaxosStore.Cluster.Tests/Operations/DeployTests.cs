@@ -53,6 +53,7 @@ public sealed class DeployTests
         ];
 
     [SkippableFact]
+    [Trait("Shard", "Nightly")]
     public async Task Deploy_installs_changes_and_restores_a_cluster_under_Patroni()
     {
         Skip.If(Target.UnderTest.IsEtcd, "the pages install PaxosStore");

@@ -26,6 +26,7 @@ public sealed class ValueFileTests(ITestOutputHelper output)
 
     /// <summary>The full profile has 2 GB of values, and the heap of a 1 GB container.</summary>
     [SkippableFact]
+    [Trait("Shard", "Nightly")]
     public async Task A_store_that_exceeds_the_heap_heals_a_wiped_member_and_restores_its_backup()
     {
         Skip.If(Target.UnderTest.IsEtcd, "etcd does not know its memory limit");
