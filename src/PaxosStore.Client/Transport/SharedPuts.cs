@@ -2,7 +2,7 @@ namespace PaxosStore.Client.Transport;
 
 /// <summary>
 /// Lets concurrent puts share a call, because a call costs the client and the member more than a small put does. A put
-/// waits only until the thread pool runs the next work item, and never for a timer or for another put's reply.
+/// waits only for work that is in the thread pool's queue, and never for a timer or for another put's reply.
 /// </summary>
 internal sealed class SharedPuts(PaxosStoreClient client) : IThreadPoolWorkItem
 {
@@ -15,7 +15,11 @@ internal sealed class SharedPuts(PaxosStoreClient client) : IThreadPoolWorkItem
 
     private readonly object _gate = new();
     private List<PendingWrite> _waiting = [];
+    private bool _isQueued;
     private int _inFlight;
+
+    // The puts that have their results, but whose callers have not run yet. Many of those callers will put again.
+    private int _resuming;
 
     /// <summary>Counts a put until <see cref="End"/>, and returns whether it should share a call.</summary>
     internal bool Begin(PutOperation put) =>
@@ -24,6 +28,16 @@ internal sealed class SharedPuts(PaxosStoreClient client) : IThreadPoolWorkItem
         && client.Connection.Identity.IsRegistered;
 
     internal void End() => Interlocked.Decrement(ref _inFlight);
+
+    /// <summary>Gives a put its result, unless it was canceled.</summary>
+    internal void Complete(PendingWrite write, TransactionResult result)
+    {
+        Interlocked.Increment(ref _resuming);
+        if (!write.TrySetResult(result))
+        {
+            OnResumed();
+        }
+    }
 
     /// <summary>Runs a put in a shared call. It has its own span, duration and cancellation.</summary>
     internal Task<PutResult> PutAsync(PutOperation put, CancellationToken cancellation) =>
@@ -47,11 +61,12 @@ internal sealed class SharedPuts(PaxosStoreClient client) : IThreadPoolWorkItem
         {
             waiting = _waiting;
             _waiting = [];
+            _isQueued = false;
         }
 
         foreach (var group in waiting.Chunk(MaxPuts))
         {
-            new OrderedWrites(client, group, CancellationToken.None) { AreIndependent = true }.Start();
+            new OrderedWrites(client, group, CancellationToken.None) { Sharing = this }.Start();
         }
     }
 
@@ -62,13 +77,33 @@ internal sealed class SharedPuts(PaxosStoreClient client) : IThreadPoolWorkItem
         lock (_gate)
         {
             _waiting.Add(write);
-            if (_waiting.Count == 1)
-            {
-                ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: false);
-            }
+            QueueIfDue();
         }
 
         using var canceled = cancellation.UnsafeRegister(static (it, _) => ((PendingWrite)it!).Cancel(), write);
-        return (PutResult)(await write.Task.ConfigureAwait(false)).Results[0];
+        var result = await write.Task.ConfigureAwait(false);
+        OnResumed();
+        return (PutResult)result.Results[0];
+    }
+
+    private void OnResumed()
+    {
+        if (Interlocked.Decrement(ref _resuming) == 0)
+        {
+            lock (_gate)
+            {
+                QueueIfDue();
+            }
+        }
+    }
+
+    /// <summary>An idle thread would otherwise send each put alone, while a reply releases its callers.</summary>
+    private void QueueIfDue()
+    {
+        if (!_isQueued && _waiting.Count > 0 && (Volatile.Read(ref _resuming) == 0 || _waiting.Count >= MaxPuts))
+        {
+            _isQueued = true;
+            ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: false);
+        }
     }
 }
