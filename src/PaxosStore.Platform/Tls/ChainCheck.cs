@@ -154,8 +154,8 @@ internal static class ChainCheck
     }
 
     /// <summary>
-    /// Whether the signature uses MD5 or SHA-1, which OpenSSL still accepts here. Whoever gets one such certificate
-    /// from a CA can prepare it so that its signature also fits another.
+    /// Whether the signature uses MD5 or SHA-1. OpenSSL still accepts them here, but an attacker can use a hash
+    /// collision to move such a signature to a forged certificate.
     /// </summary>
     private static bool IsWeak(X509Certificate2 certificate) =>
         certificate.SignatureAlgorithm.Value
