@@ -146,7 +146,7 @@ internal class SafetyRules
         && (only.SetOf(leader) | only.SetOf(requester)).Count >= only.QuorumSize;
 
     // Log time: the clock by which leases expire. It sums the readings of the leaders' stopwatches within each run, an
-    // unbroken sequence of slots from one ballot. It may be slow, but never fast (tests/Models/time.pml).
+    // unbroken sequence of slots from one ballot. It may be slow, but never fast (see time.pml).
 
     /// <summary>
     /// A leader starts its stopwatch only when its first own slot is chosen. Until then another leader's value, which
@@ -211,7 +211,7 @@ internal class SafetyRules
 
     /// <summary>
     /// A change is done when a quorum of the new voters holds all earlier slots. A voter may vote without holding them,
-    /// so until then only former voters may have some (tests/Models/change.pml).
+    /// so until then only former voters may have some (see change.pml).
     /// </summary>
     /// <remarks>
     /// For example, five voters shrink to three, and two of those three lag. If that counted as done, the operator

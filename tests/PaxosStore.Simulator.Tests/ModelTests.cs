@@ -5,7 +5,7 @@ using PaxosStore.Testing.Processes;
 namespace PaxosStore.Simulator.Tests;
 
 /// <summary>
-/// Verifies the models in tests/Models with spin. Each macro of a model whose name starts with <c>WEAK_</c> weakens one
+/// Verifies the spin models beside the proof. Each macro of a model whose name starts with <c>WEAK_</c> weakens one
 /// rule, and spin must then find a counterexample.
 /// </summary>
 [Trait("Suite", "Long")]

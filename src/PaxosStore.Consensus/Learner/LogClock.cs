@@ -7,7 +7,7 @@ namespace PaxosStore.Consensus;
 /// <remarks>
 /// Every slot before a run was chosen before the run's stopwatch started, and the leader proposed the slots of the run
 /// in order. So each counted interval begins after all earlier values were proposed, and no two intervals overlap. Log
-/// time may therefore run slow, but never fast (tests/Models/time.pml).
+/// time may therefore run slow, but never fast (see time.pml).
 /// </remarks>
 /// <param name="Time">The log time.</param>
 /// <param name="Ballot">The highest ballot of any value so far.</param>
