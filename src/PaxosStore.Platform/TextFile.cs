@@ -1,4 +1,5 @@
 using System.Text;
+using System.Text.Unicode;
 
 namespace PaxosStore.Platform;
 
@@ -12,16 +13,6 @@ public static class TextFile
     public const int MaxBytes = 4 << 20;
 
     private const int MaxLineLength = 64 << 10;
-
-    // The mark of UTF-32 begins with that of UTF-16, so it comes first.
-    private static readonly Encoding[] Encodings =
-    [
-        new UTF8Encoding(encoderShouldEmitUTF8Identifier: true, throwOnInvalidBytes: true),
-        new UTF32Encoding(bigEndian: false, byteOrderMark: true, throwOnInvalidCharacters: true),
-        new UTF32Encoding(bigEndian: true, byteOrderMark: true, throwOnInvalidCharacters: true),
-        new UnicodeEncoding(bigEndian: false, byteOrderMark: true, throwOnInvalidBytes: true),
-        new UnicodeEncoding(bigEndian: true, byteOrderMark: true, throwOnInvalidBytes: true),
-    ];
 
     /// <summary>Returns the text of a file, without its byte order mark.</summary>
     /// <exception cref="IOException">The file is unreadable, too large or no text. The message names it.</exception>
@@ -66,22 +57,21 @@ public static class TextFile
     /// <exception cref="IOException">The bytes are no text.</exception>
     public static string Decode(byte[] bytes, string name)
     {
-        var marked = Array.Find(Encodings, encoding => bytes.AsSpan().StartsWith(encoding.Preamble));
-        var content = bytes.AsSpan(marked?.Preamble.Length ?? 0);
-        try
+        using var reader = new StreamReader(new MemoryStream(bytes));
+        var text = reader.ReadToEnd();
+
+        // In valid UTF-8, U+FFFD is the user's own character.
+        if (text.IndexOf('\uFFFD', StringComparison.Ordinal) is >= 0 and var damage && !Utf8.IsValid(bytes))
         {
-            // UTF-16 without a mark is often valid UTF-8, with a zero byte beside each letter.
-            var text = (marked ?? Encodings[0]).GetString(content);
-            return text.Contains('\0', StringComparison.Ordinal)
-                ? throw new IOException($"{name} has zero bytes, so it is no text in UTF-8: save it as UTF-8")
-                : text;
+            var line = text.AsSpan(0, damage).Count('\n') + 1;
+            var expected = reader.CurrentEncoding.WebName.ToUpperInvariant();
+            throw new IOException($"{name}, line {line}: the text is not valid {expected}: save it as UTF-8");
         }
-        catch (DecoderFallbackException e)
-        {
-            var line = content[..Math.Clamp(e.Index, 0, content.Length)].Count((byte)'\n') + 1;
-            var expected = (marked ?? Encodings[0]).WebName.ToUpperInvariant();
-            throw new IOException($"{name}, line {line}: the text is not valid {expected}: save it as UTF-8", e);
-        }
+
+        // UTF-16 without a mark is often valid UTF-8, with a zero byte beside each letter.
+        return text.Contains('\0', StringComparison.Ordinal)
+            ? throw new IOException($"{name} has zero bytes, so it is no text in UTF-8: save it as UTF-8")
+            : text;
     }
 
     /// <summary>Returns the first line of a stream, and does not wait for the stream's end.</summary>

@@ -1,7 +1,6 @@
 using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using System.Text;
 
 namespace PaxosStore.Platform.Tls;
 
@@ -34,13 +33,10 @@ internal sealed class PemFile
         _path = path;
         _option = option;
 
-        // The blocks are ASCII, and the notes between them may have any encoding. Files that were joined with cat have
-        // byte order marks in the middle.
-        using var reader = new StreamReader(new MemoryStream(content), Encoding.Latin1);
-        var text = reader
-            .ReadToEnd()
-            .Replace("\uFEFF", "", StringComparison.Ordinal)
-            .Replace("\u00EF\u00BB\u00BF", "", StringComparison.Ordinal);
+        // The blocks are ASCII, so it does no harm that notes in another encoding decode wrongly. Files that were
+        // joined with cat have byte order marks in the middle.
+        using var reader = new StreamReader(new MemoryStream(content));
+        var text = reader.ReadToEnd().Replace("\uFEFF", "", StringComparison.Ordinal);
         IsBinary = text.AsSpan().ContainsAnyInRange('\0', '\b');
         var lines = text.Split('\r', '\n').Where(line => !line.TrimStart().StartsWith('#'));
         _blocks =

@@ -22,6 +22,8 @@ public sealed class TextFileTests
     [InlineData("610AE9", "file, line 2: the text is not valid UTF-8")]
     [InlineData("EFBBBFE9", "file, line 1: the text is not valid UTF-8")]
     [InlineData("FFFE00D86100", "file, line 1: the text is not valid UTF-16")]
+    [InlineData("61C3", "file, line 1: the text is not valid UTF-8")]
+    [InlineData("FFFE61000A0062", "file, line 2: the text is not valid UTF-16")]
     [InlineData("61006200", "file has zero bytes")]
     public void Bytes_that_are_no_text_are_refused(string hex, string message) =>
         Assert.StartsWith(
@@ -29,6 +31,10 @@ public sealed class TextFileTests
             Assert.Throws<IOException>(() => TextFile.Decode(Convert.FromHexString(hex), "file")).Message,
             StringComparison.Ordinal
         );
+
+    [Fact]
+    public void A_replacement_character_that_the_user_has_saved_stays() =>
+        Assert.Equal("# caf\uFFFD", TextFile.Decode("# caf\uFFFD"u8.ToArray(), "file"));
 
     [Fact]
     public async Task A_line_in_another_code_page_is_refused() =>
