@@ -7,6 +7,9 @@ namespace PaxosStore.Sql;
 internal sealed class SessionException(string message, bool mayPass) : Exception(message)
 {
     public DatabaseError Error { get; } = new(message, mayPass);
+
+    /// <summary>Gets whether all commits so far count as lost, whatever rows the next session finds.</summary>
+    public bool HasLostCommits { get; init; }
 }
 
 /// <summary>

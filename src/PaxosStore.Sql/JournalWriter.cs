@@ -281,6 +281,11 @@ internal sealed class JournalWriter(SqlStorage storage, IWriterSession session, 
         {
             _isOpen = false;
             session.Close();
+            if (e is SessionException { HasLostCommits: true })
+            {
+                Report(_status with { LostThrough = _lastWrite });
+            }
+
             return e is SessionException known ? known.Error : session.Describe(e);
         }
     }

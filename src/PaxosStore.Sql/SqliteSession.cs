@@ -21,6 +21,17 @@ internal sealed class SqliteSession(string connectionString, string table) : IWr
 
     public Task LockAsync(string persistenceId)
     {
+        if (_files is [var database, ..] && !IsInPlace(database))
+        {
+            // Any reader may have applied the former file's log to this one. The last rows then hide the loss of those
+            // before them. Each session begins here, so it does not matter what has ended the last one.
+            _files = [];
+            throw new SessionException($"{database.Path} has been deleted or replaced", mayPass: true)
+            {
+                HasLostCommits = true,
+            };
+        }
+
         var path = $"{SqliteFile.PathOf(connectionString)}-{persistenceId}.lock";
         if (_lock?.Name != path)
         {
@@ -79,16 +90,11 @@ internal sealed class SqliteSession(string connectionString, string table) : IWr
         else if (lost == Connection.DataSource && _files.Any(file => file.Path == LogPath && IsInPlace(file)))
         {
             // The log belongs to the former file. SQLite would apply it to a backup that has taken that file's place.
-            // The last rows would then hide the loss, in a file that no start can read.
             File.Delete(LogPath);
             File.Delete(IndexPath);
         }
 
         throw new SessionException($"{lost} has been deleted or replaced", mayPass: true);
-
-        static bool IsInPlace((string Path, FileStatus? Status) file) =>
-            File.Exists(file.Path)
-            && (file.Status is not { } opened || FileStatus.Of(file.Path)?.IsSameFile(opened) != false);
     }
 
     public DatabaseError Describe(Exception failure)
@@ -110,6 +116,10 @@ internal sealed class SqliteSession(string connectionString, string table) : IWr
             Close();
         }
     }
+
+    private static bool IsInPlace((string Path, FileStatus? Status) file) =>
+        File.Exists(file.Path)
+        && (file.Status is not { } opened || FileStatus.Of(file.Path)?.IsSameFile(opened) != false);
 
     /// <summary>
     /// Only errors that precede a commit may pass, such as that of a table which a restore has dropped. After a failed

@@ -8,6 +8,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Logging.Testing;
 using Npgsql;
 using PaxosStore.Kv;
+using PaxosStore.Kv.History;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Node.Hosting;
 using PaxosStore.Node.Lifecycle.Startup;
@@ -491,6 +492,83 @@ public sealed partial class SqlStorageTests
         await site.Cluster.LogsAsync("a", "the journal is complete again");
         await site.RestartAsync("a");
         await site.AssertFilledAsync("key/", 20);
+    }
+
+    /// <summary>A reader applies the log of the former file to a backup, which then has the last rows too.</summary>
+    [SkippableFact]
+    [Trait("Suite", "Long")]
+    public async Task A_member_does_not_trust_a_replaced_SQLite_file_that_has_its_first_and_last_row()
+    {
+        Skip.If(OperatingSystem.IsWindows(), "Windows replaces no open file");
+        await using var site = new Site(await DatabaseAsync(Sqlite));
+        await site.FormAsync("a");
+        await site.Cluster.FillAsync("a", "key/", 20);
+        var backup = Path.Combine(_path, "backup.db");
+        await site.ExecuteAsync($"VACUUM INTO '{backup}'");
+        await site.ExecuteAsync(
+            $"ATTACH '{backup}' AS backup; DELETE FROM backup.paxosstore_journal WHERE sequence_number IN (7, 8)"
+        );
+
+        File.Move(backup, Path.Combine(_path, "any.db"), overwrite: true);
+
+        await site.Cluster.LogsAsync("a", "the journal is complete again");
+        await site.RestartAsync("a");
+        await site.AssertFilledAsync("key/", 20);
+    }
+
+    [SkippableFact]
+    public async Task A_SQLite_file_that_is_replaced_between_two_sessions_counts_as_a_loss()
+    {
+        Skip.IfNot(OperatingSystem.IsLinux(), "the test needs the identity of a file");
+        var sql = await DatabaseAsync(Sqlite);
+        var (backup, file) = (Path.Combine(_path, "backup.db"), Path.Combine(_path, "any.db"));
+        using var session = new SqliteSession(sql.Connection, "paxosstore_journal");
+        await session.LockAsync("journal");
+        await session.OpenAsync();
+        session.Close();
+        await session.LockAsync("journal");
+
+        File.Copy(file, backup);
+        File.Move(backup, file, overwrite: true);
+
+        var loss = await Assert.ThrowsAsync<SessionException>(() => session.LockAsync("journal"));
+        Assert.True(loss.HasLostCommits);
+        await session.LockAsync("journal");
+    }
+
+    [SkippableFact]
+    [Trait("Suite", "Long")]
+    public async Task A_member_saves_its_data_before_it_stops_on_a_malformed_SQLite_file()
+    {
+        Skip.If(OperatingSystem.IsWindows(), "Windows replaces no open file");
+        await using var site = new Site(await DatabaseAsync(Sqlite));
+        await site.FormAsync("a");
+        await site.Cluster.FillAsync("a", "key/", 100);
+        var (backup, file) = (Path.Combine(_path, "backup.db"), Path.Combine(_path, "any.db"));
+        await site.ExecuteAsync($"VACUUM INTO '{backup}'");
+        var bytes = await File.ReadAllBytesAsync(backup);
+        var pageSize = (int)(long)(await site.ExecuteAsync("PRAGMA page_size"))!;
+        Array.Clear(bytes, bytes.AsSpan().IndexOf("key/50"u8) / pageSize * pageSize, pageSize);
+        await File.WriteAllBytesAsync(backup, bytes);
+
+        // A reader would restore the page from the log.
+        await site.ExecuteAsync("PRAGMA wal_checkpoint(TRUNCATE)");
+        File.Move(backup, file, overwrite: true);
+
+        Assert.Contains("malformed", await site.Cluster.FailureAsync("a"), StringComparison.Ordinal);
+        await site.Cluster.StopAsync("a");
+        File.Delete(file);
+        var stopped = TestMember.Settings($"data-dir = \"{site.Cluster.DirectoryOf("a")}\"") with { Sql = site.Sql };
+        using (var log = OfflineLog.Read(stopped, long.MaxValue))
+        {
+            using var export = log.Export(CancellationToken.None);
+            bytes = [.. export.Chunks().SelectMany(chunk => chunk.ToArray())];
+        }
+
+        site.Cluster.Wipe("a");
+        await site.Cluster.RequestRestoreAsync("a", bytes);
+        await site.FormAsync("a");
+        await site.AssertFilledAsync("key/", 100);
     }
 
     [SkippableFact]
