@@ -7,6 +7,9 @@ var testResults = artifacts + Directory("test-results");
 var testEnvironment = new Dictionary<string, string>
 {
     ["PAXOSTEST_PROFILE"] = EnvironmentVariable("PAXOSTEST_PROFILE", "ci"),
+
+    // At a low priority on a busy machine, a test host may need more than the platform's 90 seconds to start.
+    ["VSTEST_CONNECTION_TIMEOUT"] = "1200",
 };
 var currentShard = "";
 var shardsWithTests = new ConcurrentBag<string>();

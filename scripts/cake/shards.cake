@@ -11,13 +11,14 @@ const string NightlyTests = "Shard=Nightly";
 const string NightlyClientTests = NightlyTests + "&FullyQualifiedName~.RealClientTests.";
 const string NightlyClusterTests = NightlyTests + "&FullyQualifiedName!~.RealClientTests.";
 
+// Each commit has passed "ci" already, so the other shards come first, and show their failures early.
 Shard[] shards =
 [
-    new("ci", [.. computingTests, .. inProcessTests, .. programTests, clusterTests], CiTests, RunCiShard),
     new("core", computingTests, NightlyTests, RunCoreShard),
     new("programs", [.. inProcessTests, .. programTests], NightlyTests, RunProgramShard),
     new("cluster", [clusterTests], NightlyClusterTests, RunClusterShard),
     new("clients", [clusterTests], NightlyClientTests, RunProgramShard),
+    new("ci", [.. computingTests, .. inProcessTests, .. programTests, clusterTests], CiTests, RunCiShard),
 ];
 
 // These classes start first, so that they don't run alone at the end.

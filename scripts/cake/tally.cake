@@ -47,9 +47,15 @@ Counts ReadReport(string name, int exit)
             Failures = [.. Find("Failed"), .. Find("NotExecuted").Select(test => $"(skipped) {test}")],
         }
         : new Counts(Count("passed"), failed, skipped) { Failures = [.. Find("Failed")] };
-    return exit == 0 || counts.Failed > 0
-        ? counts
-        : counts with { Failed = 1, Failures = [$"{name} ended with exit code {exit}; its output says why"] };
+    if (exit == 0 || counts.Failed > 0)
+        return counts;
+
+    // The test host has crashed or has not started. Its output may lie far above the end of the log.
+    var causes = run.Descendants()
+        .Where(e => e.Name.LocalName == "RunInfo" && (string)e.Attribute("outcome") == "Error")
+        .Select(e => Truncate(e.Value.Trim()))
+        .DefaultIfEmpty("Its output says why.");
+    return counts with { Failed = 1, Failures = [$"{name} ended with exit code {exit}\n{string.Join('\n', causes)}"] };
 }
 
 // Shows where to shorten CI. The times overlap: commands run in parallel, and they include their test classes.
@@ -67,8 +73,10 @@ void PrintSlowest()
 string Describe(XElement result)
 {
     var message = result.Descendants().FirstOrDefault(e => e.Name.LocalName == "Message")?.Value ?? "";
-    return $"{(string)result.Attribute("testName")}\n{(message.Length > 1500 ? message[..1500] + " ..." : message)}";
+    return $"{(string)result.Attribute("testName")}\n{Truncate(message)}";
 }
+
+string Truncate(string message) => message.Length > 1500 ? message[..1500] + " ..." : message;
 
 record Counts(int Passed, int Failed, int Skipped)
 {
