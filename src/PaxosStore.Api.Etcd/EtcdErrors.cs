@@ -260,13 +260,15 @@ internal static class EtcdErrors
     /// <summary>
     /// Returns the error for a request that failed with <paramref name="exception"/>; null for an unexpected failure.
     /// </summary>
-    internal static RpcException? Map(Exception exception, ServerCallContext context) =>
+    internal static RpcException? Map(Exception exception, EtcdCall context) =>
         exception switch
         {
             KvException refused => FromStore(refused),
             OperationCanceledException or IOException when context.CancellationToken.IsCancellationRequested =>
                 Cancelled(context),
-            OperationCanceledException => context.EndReason() is { } reason ? FromStore(reason.Code) : RequestTimedOut,
+            OperationCanceledException => context.End?.Reason() is { } reason
+                ? FromStore(reason.Code)
+                : RequestTimedOut,
             InvalidProtocolBufferException invalid => FromParser(invalid),
 
             // The gRPC library throws this when it reads a malformed frame. This store never throws it.

@@ -6,7 +6,7 @@ using Microsoft.Extensions.Options;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Platform.Options;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>The options that all APIs share. <c>reference.conf</c> describes them.</summary>
 public sealed class CommonOptions(OptionValues values)

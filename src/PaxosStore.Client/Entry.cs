@@ -16,4 +16,14 @@ public sealed record Entry(Bytes Key, Bytes Value)
 
     /// <summary>The lease that the key is attached to; 0 for none.</summary>
     public long LeaseId { get; init; }
+
+    /// <summary>Creates the entry of a stored record, for a reply from the wire and from an embedded member.</summary>
+    internal static Entry Of(Bytes key, Bytes value, long created, long modified, long version, long lease) =>
+        new(key, value)
+        {
+            CreateRevision = created,
+            ModRevision = modified,
+            Version = version,
+            LeaseId = lease,
+        };
 }

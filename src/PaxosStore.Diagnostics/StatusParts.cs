@@ -312,7 +312,7 @@ public sealed record StateStatus
             Migration = view.Cluster.Migration,
             FormerMembers = view.Cluster.FormerMembers,
             OpenApis = [.. Enum.GetValues<ClientApi>().Where(api => !view.Auth.Enabled || view.Auth.IsOpen(api))],
-            InheritedApis = [.. Kv.InheritedApis.Find(view)],
+            InheritedApis = [.. Kv.Machine.InheritedApis.Find(view)],
         };
 }
 

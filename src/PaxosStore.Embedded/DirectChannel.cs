@@ -1,6 +1,6 @@
 using Google.Protobuf;
 using Grpc.Core;
-using PaxosStore.Api.Common;
+using PaxosStore.Api;
 using PaxosStore.Api.Etcd.Calls;
 using PaxosStore.Api.Etcd.Routing;
 using PaxosStore.Api.Etcd.Translation;
@@ -126,13 +126,14 @@ internal sealed class DirectChannel(Func<LocalMember> getMember) : CallInvoker, 
         for (var i = 0; i < entries.Length; i++)
         {
             var record = records[i];
-            entries[i] = new Entry(record.Key.ToArray(), record.Value.ToArray())
-            {
-                CreateRevision = record.CreateRevision,
-                ModRevision = record.ModRevision,
-                Version = record.Version,
-                LeaseId = record.Lease,
-            };
+            entries[i] = Entry.Of(
+                record.Key.ToArray(),
+                record.Value.ToArray(),
+                record.CreateRevision,
+                record.ModRevision,
+                record.Version,
+                record.Lease
+            );
         }
 
         return new RangeResult(keys.Revision, entries, count, hasMore);

@@ -1,4 +1,4 @@
-using PaxosStore.Api.Common;
+using PaxosStore.Api;
 using PaxosStore.Api.Etcd;
 using PaxosStore.Backups;
 using PaxosStore.Formats.S3;

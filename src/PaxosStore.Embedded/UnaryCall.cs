@@ -1,6 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using Grpc.Core;
-using PaxosStore.Api.Common;
+using PaxosStore.Api;
 using PaxosStore.Api.Etcd.Calls;
 using PaxosStore.Api.Etcd.Routing;
 using PaxosStore.Client.Transport;

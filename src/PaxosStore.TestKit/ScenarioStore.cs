@@ -2,6 +2,7 @@ using System.Net.Sockets;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Client;
 using PaxosStore.Embedded;
+using PaxosStore.Kv.Machine;
 
 namespace PaxosStore.TestKit;
 

@@ -15,7 +15,7 @@ public partial class ArchitectureTests
             { "PaxosStore.Api.Etcd", "Metrics Translation Calls Json Routing Recipes Watching Admin Services Http" },
             {
                 "PaxosStore.Api.Consul",
-                "Json Model Filtering AgentSupport Calls State Acl Queries Checks Dns Endpoints Http Agent"
+                "Json Model Filtering AgentSupport Calls State Acl Queries Checks Dns Endpoints Http"
             },
             { "PaxosStore.Api.ZooKeeper", "Wire Admin" },
         };

@@ -1,6 +1,5 @@
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Logging.Abstractions;
-using PaxosStore.Api.Common;
 using PaxosStore.Testing;
 
 namespace PaxosStore.Api.Tests;

@@ -1,5 +1,5 @@
 using CsCheck;
-using PaxosStore.Api.Common;
+using PaxosStore.Api;
 using PaxosStore.Dashboard.Access;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Keys;

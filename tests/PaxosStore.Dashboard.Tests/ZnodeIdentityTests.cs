@@ -1,5 +1,5 @@
 using System.Net;
-using PaxosStore.Api.Common;
+using PaxosStore.Api;
 using PaxosStore.Api.ZooKeeper;
 using PaxosStore.Dashboard.Access;
 using PaxosStore.Kv.Znodes;

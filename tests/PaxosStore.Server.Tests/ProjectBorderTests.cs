@@ -28,8 +28,13 @@ public class ProjectBorderTests
     [InlineData("Diagnostics", "(?!(Kv|Platform)$).*", "the diagnosis is pure")]
     [InlineData("Node", "Backups|S3|Sql", "hosts add these to a member")]
     [InlineData("Node|Backups|Sql|S3", "Api.*|Client", "the engine knows no API")]
-    [InlineData("Api(.Etcd|.Consul|.ZooKeeper)?|Dashboard", "Node|Consensus|Client", "an API sees only IKvStore")]
+    [InlineData(
+        "Api(.Etcd|.Consul(.Agent)?|.ZooKeeper)?|Dashboard",
+        "Node|Consensus|Client",
+        "an API sees only IKvStore"
+    )]
     [InlineData("Api(.Etcd|.Consul|.ZooKeeper)?", "Api..+", "only hosts compose the protocols")]
+    [InlineData("Api.Consul.Agent", "Api.Etcd|Api.ZooKeeper", "the agent speaks only Consul's API")]
     [InlineData("Embedded|TestKit", "Api.Consul|Api.ZooKeeper|Dashboard|S3|Sql", "applications would have to ship it")]
     [InlineData("Cli", "Api.*", "paxosctl contains no web server")]
     [InlineData("Cli", "Akka", "paxosctl compiles only the formats of that package")]

@@ -1,6 +1,6 @@
 using System.Text.Json;
 using Akka.Configuration;
-using PaxosStore.Api.Common;
+using PaxosStore.Api;
 using PaxosStore.Api.Etcd;
 using PaxosStore.Embedded;
 using PaxosStore.Kv;

@@ -2,7 +2,6 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Api;
-using PaxosStore.Api.Common;
 using PaxosStore.Api.Etcd;
 using PaxosStore.Diagnostics;
 using PaxosStore.Kv;

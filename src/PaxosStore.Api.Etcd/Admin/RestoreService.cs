@@ -78,7 +78,7 @@ internal sealed class RestoreService(IKvStore store, IStoreAdmin admin, RestoreM
     {
         if (request.StepCase is StepKind.Commit or StepKind.Retire)
         {
-            await context.Features().GetRequiredFeature<RestoreMonitor.Connection>().SpareAsync(ExecuteAsync);
+            await context.Call().Features.GetRequiredFeature<RestoreMonitor.Connection>().SpareAsync(ExecuteAsync);
         }
         else
         {

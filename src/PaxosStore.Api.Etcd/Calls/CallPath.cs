@@ -78,9 +78,9 @@ internal sealed class CallPath(
     /// <param name="call">The call.</param>
     /// <param name="handler">Runs the handler.</param>
     /// <exception cref="RpcException">The error for the client.</exception>
-    public async Task ServeStreamAsync(EtcdMethod method, IMessage? request, ServerCallContext call, Func<Task> handler)
+    public async Task ServeStreamAsync(EtcdMethod method, IMessage? request, EtcdCall call, Func<Task> handler)
     {
-        call.Account().Clock.Operation = method.FullName;
+        call.Account.Clock.Operation = method.FullName;
         using var record = new CallRecord(method, call, request);
         try
         {
@@ -119,7 +119,7 @@ internal sealed class CallPath(
         method.Rule is AccessRule.Anyone or AccessRule.User or AccessRule.LocalRoot
         && request is not (AuthenticateRequest or AuthStatusRequest or MemberListRequest { Linearizable: true });
 
-    private ValueTask RefuseDuringOutageAsync(EtcdMethod method, IMessage? request, ServerCallContext call)
+    private ValueTask RefuseDuringOutageAsync(EtcdMethod method, IMessage? request, EtcdCall call)
     {
         // As in etcd, a partitioned member answers "no leader" to a call that requires one.
         var outage = store.Outage;
@@ -130,14 +130,14 @@ internal sealed class CallPath(
         return passes ? default : RefuseUnlessStaleAsync(method, request, call);
     }
 
-    private async ValueTask RefuseUnlessStaleAsync(EtcdMethod method, IMessage? request, ServerCallContext call)
+    private async ValueTask RefuseUnlessStaleAsync(EtcdMethod method, IMessage? request, EtcdCall call)
     {
         var acceptsStale =
             request is RangeRequest { Serializable: true }
             || (request is TxnRequest transaction && RequestChecks.AreAllSerializable(transaction));
         try
         {
-            await outages.AdmitAsync(call.Features(), acceptsStale, call.CancellationToken);
+            await outages.AdmitAsync(call.Features, acceptsStale, call.CancellationToken);
         }
         catch (KvException) when (method.IsUnary && request is not (RangeRequest or AuthenticateRequest))
         {
@@ -148,13 +148,13 @@ internal sealed class CallPath(
             // etcd's Go client sends its calls to all connected members in turn. If a program makes two other calls
             // between two attempts to renew, every attempt comes here, until the lease expires. So close the
             // connection. PrefaceHold then delays the next one until the renewal has gone elsewhere.
-            call.Features().Get<IConnectionLifetimeNotificationFeature>()?.RequestClose();
+            call.Features.Get<IConnectionLifetimeNotificationFeature>()?.RequestClose();
             throw;
         }
     }
 
     /// <summary>Checks that this member can serve the call, and that the caller passes the method's rule.</summary>
-    private async ValueTask AuthenticateAsync(EtcdMethod method, IMessage? request, ServerCallContext call)
+    private async ValueTask AuthenticateAsync(EtcdMethod method, IMessage? request, EtcdCall call)
     {
         // A health report without names skips all checks, because an operator needs it most when the member can serve
         // nothing else. It reveals no more than /metrics does.
@@ -186,7 +186,7 @@ internal sealed class CallPath(
     }
 
     /// <summary>During an election, a new stream begins like one that was open, and a unary call waits.</summary>
-    private async ValueTask RequireLeaderAsync(EtcdMethod method, IMessage? request, ServerCallContext call)
+    private async ValueTask RequireLeaderAsync(EtcdMethod method, IMessage? request, EtcdCall call)
     {
         if (!store.HasState)
         {
@@ -207,7 +207,7 @@ internal sealed class CallPath(
         }
     }
 
-    private RpcException Translate(Exception exception, EtcdMethod method, ServerCallContext call)
+    private RpcException Translate(Exception exception, EtcdMethod method, EtcdCall call)
     {
         switch (exception)
         {
@@ -233,7 +233,7 @@ internal sealed class CallPath(
     }
 
     /// <summary>Reports one call to the metrics, the trace and the <see cref="RequestMonitor"/>.</summary>
-    private readonly struct CallRecord(EtcdMethod method, ServerCallContext call, IMessage? request) : IDisposable
+    private readonly struct CallRecord(EtcdMethod method, EtcdCall call, IMessage? request) : IDisposable
     {
         private readonly Activity? _activity = call.StartSpan(method.FullName);
         private readonly long _startedAt = Start(method, call);
@@ -252,10 +252,10 @@ internal sealed class CallPath(
 
         public void Dispose() => _activity?.Dispose();
 
-        private static long Start(EtcdMethod method, ServerCallContext call)
+        private static long Start(EtcdMethod method, EtcdCall call)
         {
             method.Counters.Start(call.ClientApiVersion());
-            return (call as EtcdCall)?.Barrier?.RequestedAt ?? Stopwatch.GetTimestamp();
+            return call.Barrier?.RequestedAt ?? Stopwatch.GetTimestamp();
         }
     }
 }

@@ -27,7 +27,7 @@ internal static class CallRecorder
     /// <param name="error">The error, or null.</param>
     /// <param name="time">The duration, or null if the call waits for changes.</param>
     internal static void Record(
-        ServerCallContext context,
+        EtcdCall context,
         string method,
         IMessage? request,
         long replyBytes,
@@ -35,7 +35,7 @@ internal static class CallRecorder
         TimeSpan? time
     )
     {
-        if (context.FindStore() is not { } store)
+        if (context.Caller is not { } store)
         {
             return;
         }

@@ -1,5 +1,6 @@
+using System.Diagnostics;
 using Grpc.Core;
-using PaxosStore.Kv.Memory;
+using Microsoft.AspNetCore.Http.Features;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Etcd.Calls;
@@ -17,7 +18,7 @@ internal abstract class DirectCall(
     CancellationToken cancellation
 ) : EtcdCall(method, connection.Account.OpenRequest(), cancellation), IDisposable
 {
-    internal LocalConnection Connection => connection;
+    internal override IFeatureCollection Features => connection.Features;
 
     /// <summary>Gets the metadata that the client gets before the first reply of a stream.</summary>
     internal Metadata ReplyHeaders => field ??= [];
@@ -33,18 +34,17 @@ internal abstract class DirectCall(
         connection.EndCall();
     }
 
-    /// <summary>Charges the fixed cost of a request, which bounds the number of those that wait.</summary>
+    /// <summary>Charges the fixed cost of a request.</summary>
     /// <exception cref="RpcException">The member has no memory for it.</exception>
     internal void ChargeRequest()
     {
-        Account.Memory.Subject = Method;
-        if (!Account.Memory.TryCharge(MemoryFactors.RequestBytes))
+        if (!Account.Memory.TryChargeRequest(Method, target: ""))
         {
             throw EtcdErrors.FromStore(KvErrorCode.Overloaded);
         }
     }
 
-    internal string? GetHeader(string name)
+    internal override string? GetHeader(string name)
     {
         for (var i = 0; i < headers?.Count; i++)
         {
@@ -56,6 +56,15 @@ internal abstract class DirectCall(
 
         return null;
     }
+
+    internal override void AddReplyHeader(string name, string value) => ReplyHeaders.Add(name, value);
+
+    internal override string? GetCertifiedUser() => connection.User;
+
+    internal override void Abort() => connection.Abort();
+
+    internal override Activity? StartSpan(string operation) =>
+        ApiDiagnostics.StartRequest("etcd", operation, Activity.Current?.Context ?? default);
 
     /// <summary>Returns an error as the client gets it: with the metadata that the call has added.</summary>
     internal RpcException AddTrailers(RpcException error) =>

@@ -10,5 +10,5 @@ internal delegate Task DuplexHandler<TRequest, TResponse>(
     IAsyncStreamReader<TRequest> requests,
     IServerStreamWriter<TResponse> replies,
     StreamFlush flush,
-    ServerCallContext context
+    EtcdCall context
 );

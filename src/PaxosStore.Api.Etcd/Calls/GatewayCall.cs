@@ -47,5 +47,18 @@ internal sealed class GatewayCall : HttpCallContext
         }
     }
 
+    internal override bool IsJson => true;
+
+    /// <summary>
+    /// A restore or a new password ends Patroni's token. Before 4.0.8 and 4.1.1, Patroni signs in again after every
+    /// refusal but that of a keep-alive, and an idle one sends nothing else. It would demote its primary, and stay
+    /// without one until its restart. So its certificate may renew its lease.
+    /// </summary>
+    internal override bool FallsBackToCertificate => Method == "/etcdserverpb.Lease/LeaseKeepAlive";
+
     protected override Metadata RequestHeadersCore { get; }
+
+    internal override string? GetHeader(string name) => RequestHeaders.GetValue(name);
+
+    internal override string? GetCertifiedUser() => Credentials.GetUser(Features, Credentials.GetCertificate(Http));
 }

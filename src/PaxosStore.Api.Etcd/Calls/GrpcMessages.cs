@@ -111,14 +111,11 @@ internal sealed class GrpcMessages(GrpcMetrics metrics, IOptions<EtcdApiOptions>
     }
 
     /// <summary>Returns a writer that releases each reply when the client has taken it.</summary>
-    internal static IServerStreamWriter<T> Releasing<T>(IServerStreamWriter<T> writer, ServerCallContext call) =>
+    internal static IServerStreamWriter<T> Releasing<T>(IServerStreamWriter<T> writer, EtcdCall call) =>
         new ReleasingWriter<T>(writer, call, Account);
 
-    private sealed class ReleasingWriter<T>(
-        IServerStreamWriter<T> inner,
-        ServerCallContext call,
-        RequestAccount account
-    ) : IServerStreamWriter<T>
+    private sealed class ReleasingWriter<T>(IServerStreamWriter<T> inner, EtcdCall call, RequestAccount account)
+        : IServerStreamWriter<T>
     {
         public WriteOptions? WriteOptions
         {

@@ -1,4 +1,3 @@
-using Grpc.Core;
 using Microsoft.AspNetCore.Connections.Features;
 
 namespace PaxosStore.Api.Etcd.Calls;
@@ -12,11 +11,11 @@ internal static class StreamWrites
     private static readonly TimeSpan StopGrace = TimeSpan.FromMilliseconds(500);
 
     /// <summary>Waits for a write. A cancellation ends only the wait, and the handler must write no more.</summary>
-    internal static Task WaitForWriteAsync(this ServerCallContext call, Task writing, CancellationToken cancellation)
+    internal static Task WaitForWriteAsync(this EtcdCall call, Task writing, CancellationToken cancellation)
     {
         if (!writing.IsCompleted)
         {
-            call.UserState[typeof(StreamWrites)] = writing;
+            call.WaitingWrite = writing;
         }
 
         return writing.WaitAsync(cancellation);
@@ -26,22 +25,21 @@ internal static class StreamWrites
     /// Waits for the write that a handler has left behind, whose reply stays charged meanwhile. If its client holds up
     /// a stop, this closes the connection, which clients also report as Unavailable.
     /// </summary>
-    internal static async Task FinishWriteAsync(this ServerCallContext call, CancellationToken stopping)
+    internal static async Task FinishWriteAsync(this EtcdCall call, CancellationToken stopping)
     {
-        if (!call.UserState.TryGetValue(typeof(StreamWrites), out var last))
+        if (call.WaitingWrite is not { } writing)
         {
             return;
         }
 
         // The call has failed already, and an error of this write must not replace its status.
         const ConfigureAwaitOptions quietly = ConfigureAwaitOptions.SuppressThrowing;
-        var writing = (Task)last;
-        var time = call.Account().Connection.Time;
+        var time = call.Account.Connection.Time;
         await writing.WaitAsync(stopping).ConfigureAwait(quietly);
         await writing.WaitAsync(StopGrace, time, CancellationToken.None).ConfigureAwait(quietly);
         if (!writing.IsCompleted)
         {
-            call.Features().Get<IConnectionLifetimeFeature>()?.Abort();
+            call.Features.Get<IConnectionLifetimeFeature>()?.Abort();
         }
 
         await writing.ConfigureAwait(quietly);

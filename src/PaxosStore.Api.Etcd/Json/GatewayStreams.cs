@@ -14,7 +14,7 @@ internal static class GatewayStreams
 {
     internal static GatewayMethod ForReplies<TRequest, TResponse>(
         Method<TRequest, TResponse> method,
-        ServerStreamingServerMethod<TRequest, TResponse> serve
+        Func<TRequest, IServerStreamWriter<TResponse>, EtcdCall, Task> serve
     )
         where TRequest : class
         where TResponse : class

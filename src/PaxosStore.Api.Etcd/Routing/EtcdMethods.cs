@@ -107,13 +107,13 @@ internal sealed class EtcdMethods : ServiceBinderBase, IServiceMethodProvider<Et
             await requests.MoveNext(stream.CancellationToken);
             await ServeAsync(requests.Current, stream.WriteWith(charged.ResponseMarshaller), stream);
         });
-        _streams.Add(grpc =>
-            grpc.AddServerStreamingMethod(charged, [], (_, request, replies, call) =>
-                ServeAsync(request, GrpcMessages.Releasing(replies, call), call)
-            )
-        );
+        _streams.Add(grpc => grpc.AddServerStreamingMethod(charged, [], (_, request, replies, context) =>
+            {
+                var call = new GrpcStreamCall(context);
+                return ServeAsync(request, GrpcMessages.Releasing(replies, call), call);
+            }));
 
-        Task ServeAsync(TRequest request, IServerStreamWriter<TResponse> replies, ServerCallContext call) =>
+        Task ServeAsync(TRequest request, IServerStreamWriter<TResponse> replies, EtcdCall call) =>
             _path.ServeStreamAsync(known, (IMessage)request, call, () => handler(request, replies, call));
     }
 
@@ -155,13 +155,10 @@ internal sealed class EtcdMethods : ServiceBinderBase, IServiceMethodProvider<Et
                 stream
             )
         );
-        _streams.Add(grpc => grpc.AddDuplexStreamingMethod(charged, [], (_, requests, replies, call) =>
+        _streams.Add(grpc => grpc.AddDuplexStreamingMethod(charged, [], (_, requests, replies, context) =>
             {
-                var body = call.GetHttpContext().Response.BodyWriter;
-                StreamFlush flush = cancellation => new(call.WaitForWriteAsync(FlushAsync(), cancellation));
-                return serve(requests, GrpcMessages.Releasing(replies, call), flush, call);
-
-                async Task FlushAsync() => await body.FlushAsync(call.CancellationToken);
+                var call = new GrpcStreamCall(context);
+                return serve(requests, GrpcMessages.Releasing(replies, call), call.FlushAsync, call);
             }));
     }
 

@@ -88,7 +88,7 @@ internal sealed class ClusterService(IKvStore store, IStoreAdmin admin, ReplyHea
     /// <summary>Notes that the call may have an effect from now on, and returns the author of the change.</summary>
     private static Author BeginChange(ServerCallContext context)
     {
-        context.Account().Outcome = WriteOutcome.Sent;
+        context.Call().Account.Outcome = WriteOutcome.Sent;
         return context.Store().Client;
     }
 

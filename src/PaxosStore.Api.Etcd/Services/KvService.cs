@@ -85,7 +85,12 @@ internal sealed class KvService(ReplyHeaders headers, IOptions<EtcdApiOptions> o
             }
 
             var writing = replies.WriteAsync(new() { RangeResponse = chunk }, context.CancellationToken);
-            await ReplyStream.WaitForClientAsync(writing, account.Connection, context.Abort, context.CancellationToken);
+            await ReplyStream.WaitForClientAsync(
+                writing,
+                account.Connection,
+                context.Call().Abort,
+                context.CancellationToken
+            );
         } while (next < kvs.Count);
     }
 

@@ -158,7 +158,7 @@ internal sealed class MaintenanceService(
 
         // Opening a backup scans all keys, and the headers show the client that this member is at work. A client of
         // JSON learns a refusal from the status, so its headers must wait.
-        if (context is not HttpCallContext)
+        if (!context.Call().IsJson)
         {
             await context.WriteResponseHeadersAsync([]);
         }

@@ -42,12 +42,12 @@ internal sealed class WatchService(
         IAsyncStreamReader<WatchRequest> reader,
         IServerStreamWriter<WatchFrame> writer,
         StreamFlush flush,
-        ServerCallContext context
+        EtcdCall context
     )
     {
         context.ReportIncarnation(store);
         using var end = streams.Begin(context);
-        var sink = new FrameSink(writer, flush, FlushBytes, context.Store(), isJson: context is GatewayCall);
+        var sink = new FrameSink(writer, flush, FlushBytes, context.Store(), context.IsJson);
         try
         {
             var stream = new WatchStream(store, context.Store(), headers, options.Value, sink, _metrics);

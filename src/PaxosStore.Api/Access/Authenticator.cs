@@ -6,7 +6,7 @@ using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Users;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>A view and its caller. Permissions and data come from the same revision.</summary>
 internal readonly record struct CallerView(KvView View, Caller? Caller)

@@ -6,7 +6,7 @@ using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Watch;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>Specifies which callers may send a request while authentication is enabled.</summary>
 internal enum AccessRule

@@ -1,4 +1,4 @@
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>
 /// Marks a connection whose client certificate names its user, as <c>--client-cert-auth</c> asks. On any other

@@ -8,7 +8,7 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>
 /// The credentials of a client. The first non-null value is used. A client without credentials is unauthenticated.

@@ -3,7 +3,7 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>
 /// The barrier of one linearizable read, which a caller in this process has requested before its call. It is as good as

@@ -6,7 +6,7 @@ using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>
 /// Creates and validates JSON Web Tokens, which are not stored in the replicated state. A token contains the user name,

@@ -3,7 +3,7 @@ using System.Text;
 using Microsoft.Extensions.Options;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>
 /// Hashes and verifies passwords. bcrypt is deliberately slow, so callers take turns in the fair queue. An

@@ -4,7 +4,7 @@ using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Users;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>
 /// Renews tokens that are in use. A token is renewed only after a third of its TTL has elapsed. Renewals are batched

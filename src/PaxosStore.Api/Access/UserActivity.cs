@@ -1,7 +1,7 @@
 using System.Collections.Concurrent;
 using PaxosStore.Kv.Auth;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>Remembers when each user has last sent a request to this member, since its start. Thread-safe.</summary>
 internal sealed class UserActivity(TimeProvider time)

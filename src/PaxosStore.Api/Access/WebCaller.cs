@@ -1,6 +1,7 @@
 using PaxosStore.Kv;
+using PaxosStore.Kv.Keys;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>What a web application says about a caller of the routes that it has mapped.</summary>
 /// <param name="Name">The caller's name in the application, or null if only its user of the store names it.</param>

@@ -7,7 +7,7 @@ using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Restore;
 using PaxosStore.Kv.Users;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>How a request could get past the ACLs of znodes.</summary>
 internal enum AclBypass

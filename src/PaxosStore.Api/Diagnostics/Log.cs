@@ -2,7 +2,7 @@ using System.Net;
 using Microsoft.Extensions.Logging;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>Log messages of all APIs.</summary>
 internal static partial class Log

@@ -1,7 +1,7 @@
 using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Logging;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>
 /// A logger that writes each kind of message at most every 30 seconds, because refused clients retry without a pause.
@@ -81,15 +81,15 @@ internal sealed class RefusalLog : ILogger
     private static RefusalCause? FindCause(EventId message) =>
         message.Name switch
         {
-            nameof(Common.Log.RequestRefusedForMemory) => RefusalCause.Memory,
-            nameof(Common.Log.ConnectionClosedForMemory) => RefusalCause.Memory,
-            nameof(Common.Log.ConnectionEvicted) => RefusalCause.Connections,
-            nameof(Common.Log.ConnectionLimitReached) => RefusalCause.Connections,
-            nameof(Common.Log.TableFull) => RefusalCause.Capacity,
-            nameof(Common.Log.StoreFull) => RefusalCause.Space,
-            nameof(Common.Log.ReplyNotRead) => RefusalCause.Stalled,
-            nameof(Common.Log.HandshakeStalled) => RefusalCause.Stalled,
-            nameof(Common.Log.ValueFreed) => RefusalCause.Stalled,
+            nameof(Api.Log.RequestRefusedForMemory) => RefusalCause.Memory,
+            nameof(Api.Log.ConnectionClosedForMemory) => RefusalCause.Memory,
+            nameof(Api.Log.ConnectionEvicted) => RefusalCause.Connections,
+            nameof(Api.Log.ConnectionLimitReached) => RefusalCause.Connections,
+            nameof(Api.Log.TableFull) => RefusalCause.Capacity,
+            nameof(Api.Log.StoreFull) => RefusalCause.Space,
+            nameof(Api.Log.ReplyNotRead) => RefusalCause.Stalled,
+            nameof(Api.Log.HandshakeStalled) => RefusalCause.Stalled,
+            nameof(Api.Log.ValueFreed) => RefusalCause.Stalled,
             _ => null,
         };
 

@@ -2,7 +2,7 @@ using Microsoft.Extensions.Options;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>Adds the APIs, their load and their certificates to this member's status.</summary>
 internal sealed class ApiReporter(

@@ -1,7 +1,7 @@
 using PaxosStore.Kv;
 using PaxosStore.Kv.History;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>Gives callers this member's observation of the cluster. It needs no quorum.</summary>
 internal sealed class HealthMonitor(

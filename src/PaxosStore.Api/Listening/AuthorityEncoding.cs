@@ -1,7 +1,7 @@
 using System.Text;
 using System.Text.RegularExpressions;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>
 /// Decodes the <c>:authority</c> and <c>Host</c> headers. Go clients send the configured endpoint verbatim, such as

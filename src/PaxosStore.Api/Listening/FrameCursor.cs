@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>The types of HTTP/2 frames that change what a stream costs (RFC 9113, section 6).</summary>
 internal enum FrameType : byte

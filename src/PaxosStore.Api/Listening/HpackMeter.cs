@@ -1,6 +1,6 @@
 using PaxosStore.Kv.Memory;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>
 /// Tells how much memory the header fields of an HTTP/2 connection take at most, before the web server decodes them.

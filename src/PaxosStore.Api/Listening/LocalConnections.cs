@@ -2,7 +2,7 @@ using System.Net;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Hosting;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>Is the port of the callers in this process: it admits their connections, and ends them at a stop.</summary>
 internal sealed class LocalConnections : IHostedService

@@ -3,7 +3,7 @@ using System.IO.Pipelines;
 using Microsoft.AspNetCore.Connections;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>
 /// Delays the answer to a new HTTP/2 connection while the member has no state, and briefly while it is out of service.

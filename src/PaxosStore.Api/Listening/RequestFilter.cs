@@ -2,9 +2,8 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
-using PaxosStore.Kv.Memory;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>Serves each HTTP request with a <see cref="RequestAccount"/> among its features.</summary>
 internal sealed class RequestFilter : IStartupFilter
@@ -57,9 +56,8 @@ internal sealed class RequestFilter : IStartupFilter
     public static async Task ServeAsync(HttpContext http, ConnectionAccount connection, RequestDelegate next)
     {
         using var request = connection.OpenRequest();
-        request.Memory.Subject = http.Request.Path.Value ?? "";
         var target = http.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget;
-        if (!request.Memory.TryCharge(MemoryFactors.RequestBytes + (sizeof(char) * target.Length)))
+        if (!request.Memory.TryChargeRequest(http.Request.Path.Value ?? "", target))
         {
             http.Abort();
             return;

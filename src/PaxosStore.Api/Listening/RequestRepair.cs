@@ -2,7 +2,7 @@ using System.Buffers;
 using System.Buffers.Text;
 using System.Text;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>
 /// Rewrites the HTTP/1 requests that Go's server accepts and Kestrel refuses: it escapes non-ASCII bytes in the request

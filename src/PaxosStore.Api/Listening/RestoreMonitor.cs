@@ -7,7 +7,7 @@ using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Platform;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>
 /// Logs a restore or a retirement, and makes it look like a restart: it closes all client connections. Clients know no

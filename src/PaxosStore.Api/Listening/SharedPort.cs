@@ -10,7 +10,7 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using PaxosStore.Kv;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>
 /// Serves HTTP/2 and HTTP/1.1 on one cleartext port. Kestrel cannot distinguish them without TLS and ALPN, so each

@@ -6,7 +6,7 @@ using Microsoft.Extensions.Logging;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Machine;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>A client port of etcd, which the member takes after etcd's data has moved here.</summary>
 public sealed class TakeoverEndPoint(EndPoint port) : EndPoint

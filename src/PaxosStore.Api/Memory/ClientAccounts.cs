@@ -2,7 +2,7 @@ using Microsoft.AspNetCore.Connections;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Memory;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>
 /// Gives each connection on every port its part of the member's memory account.

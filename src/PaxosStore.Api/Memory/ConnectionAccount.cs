@@ -1,7 +1,7 @@
 using System.Net;
 using PaxosStore.Kv.Memory;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>
 /// The memory of one connection: a fixed cost, its headers and streams, the received bytes that no request has read

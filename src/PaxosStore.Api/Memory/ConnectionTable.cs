@@ -1,7 +1,7 @@
 using System.Net;
 using PaxosStore.Kv.Memory;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>
 /// A fixed number of places for connections. A full table takes one from anonymous callers first, and then from its

@@ -1,7 +1,7 @@
 using System.Buffers;
 using PaxosStore.Kv.Memory;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>
 /// Bounds the memory of a decoded request from its bytes. Two bytes can encode an empty object, so the number of fields

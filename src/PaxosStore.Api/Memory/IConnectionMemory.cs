@@ -1,4 +1,4 @@
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>The feature of a connection that pays for what the web server keeps, in a member or an agent.</summary>
 internal interface IConnectionMemory

@@ -1,6 +1,6 @@
 using PaxosStore.Kv.Memory;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>
 /// A fixed number of places, for which large reads or TLS handshakes wait. Without them:
@@ -226,7 +226,7 @@ internal sealed class Places(MemoryAccount memory, Func<Task> nextTick)
         } while (OnTick());
     }
 
-    /// <summary>One read or handshake. Only <see cref="Common.Places"/> changes it.</summary>
+    /// <summary>One read or handshake. Only <see cref="Api.Places"/> changes it.</summary>
     /// <param name="flow">The caller and its operation.</param>
     /// <param name="waitsForClient">Returns whether only the client keeps the work from ending.</param>
     /// <param name="onOverdue">Makes the holder leave, now or soon. It must not block.</param>

@@ -1,4 +1,4 @@
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>A client whose open requests are counted. It is thread-safe.</summary>
 internal interface IPresentClient

@@ -4,7 +4,7 @@ using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>
 /// Admits the work of one request, or of one stream of requests, and is the budget of its reads. Its

@@ -3,7 +3,7 @@ using System.Runtime.CompilerServices;
 using PaxosStore.Kv.Memory;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>
 /// Charges the memory of a request to its connection: its input, what it reads from the store, and its reply. Each is
@@ -100,6 +100,15 @@ internal struct RequestMemory(RequestAccount account)
         {
             throw new KvException(KvErrorCode.Overloaded);
         }
+    }
+
+    /// <summary>Charges the fixed cost of a request, which bounds the number of those that wait.</summary>
+    /// <param name="subject">The <see cref="Subject"/>.</param>
+    /// <param name="target">The path and query that the request keeps.</param>
+    public bool TryChargeRequest(string subject, string target)
+    {
+        Subject = subject;
+        return TryCharge(MemoryFactors.RequestBytes + (sizeof(char) * target.Length));
     }
 
     /// <summary>Releases the input, for a stream that knows that it keeps none.</summary>

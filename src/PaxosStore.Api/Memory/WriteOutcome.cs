@@ -1,6 +1,6 @@
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>
 /// Decides what a refusal tells a client about its write. A request can run out of memory, or meet a damaged value,

@@ -1,7 +1,7 @@
 using System.Collections.Concurrent;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>
 /// The values of one read that were not in the page cache, each with the buffer that waits for it.

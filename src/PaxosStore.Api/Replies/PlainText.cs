@@ -1,6 +1,6 @@
 using Microsoft.AspNetCore.Http;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>Writes short plain-text responses in the format of Go's HTTP server.</summary>
 internal static class PlainText

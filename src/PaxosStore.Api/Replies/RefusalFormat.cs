@@ -1,6 +1,6 @@
 using Microsoft.AspNetCore.Http;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>
 /// The metadata of an endpoint whose errors have a format of their own. The rules of a port refuse a request before its

@@ -1,6 +1,6 @@
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>
 /// Keeps the records of an unfinished reply readable, although they may be overwritten and compacted meanwhile. Garbage

@@ -1,7 +1,7 @@
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Watch;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>
 /// Gets the large values that a request has selected, and holds no thread while it waits for the disk. The selection

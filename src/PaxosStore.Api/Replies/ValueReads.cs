@@ -3,7 +3,7 @@ using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>The reads and comparisons of large values that the APIs share.</summary>
 internal static class ValueReads

@@ -11,7 +11,7 @@ using PaxosStore.Kv.History;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>The destination of the audit log. The log is off unless the services contain one.</summary>
 public interface IAuditSink

@@ -4,7 +4,7 @@ using PaxosStore.Kv.History;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>
 /// Writes the audit log on a thread of its own, so that a slow disk delays no request. Like a watcher, it reads the

@@ -6,7 +6,7 @@ using PaxosStore.Kv;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Platform;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>
 /// Sends the clients of all APIs away while the member has an <see cref="IKvStore.Outage"/>: it refuses their requests,

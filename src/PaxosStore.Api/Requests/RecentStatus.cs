@@ -1,6 +1,6 @@
 using PaxosStore.Kv;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>
 /// Caches this member's status for up to <see cref="MaxAge"/>, because it describes all members. Use it for

@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 using System.Text;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>The counters of one request, or of many.</summary>
 internal readonly record struct RequestCounts

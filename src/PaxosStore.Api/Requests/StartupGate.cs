@@ -1,7 +1,7 @@
 using PaxosStore.Kv;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>
 /// Holds requests until a forming or starting member has its state. Some clients treat an early error as final, for

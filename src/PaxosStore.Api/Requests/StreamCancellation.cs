@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Hosting;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>
 /// Cancels long-lived streams when the server stops or goes out of service, or when a stream requires a leader and this

@@ -1,4 +1,4 @@
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>
 /// The threads that wait for the disk on behalf of requests, so that no thread that computes does. Callers take turns,

@@ -1,6 +1,6 @@
 using PaxosStore.Kv.Memory;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>
 /// Runs the turns of slow flows, a few at a time and on threads of its own, so that other requests and the actors never

@@ -1,4 +1,4 @@
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>What a <see cref="RequestClock"/> needs from the connection of its request.</summary>
 internal interface ITimedConnection

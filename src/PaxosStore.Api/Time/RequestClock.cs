@@ -1,4 +1,4 @@
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>
 /// Charges the measured time of one request, or of one stream of requests, to its flow, and holds the request back

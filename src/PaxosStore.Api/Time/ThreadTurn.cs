@@ -1,6 +1,6 @@
 using System.Diagnostics;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>
 /// Measures the turns of one thread. A turn is the time for which a request computes between two waits. The runtime

@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
 
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>The requests of one caller with one operation, such as the lists of one user.</summary>
 /// <param name="Caller">The user, or else the address.</param>

@@ -1,4 +1,4 @@
-namespace PaxosStore.Api.Common;
+namespace PaxosStore.Api;
 
 /// <summary>
 /// Finds the turns that don't end. A measurement comes too late for the first slow requests of a flow:

@@ -64,13 +64,13 @@ internal sealed class EtcdRestrictions(CommandContext context, EtcdConfiguration
         GoSyntax.ParseBool(value) ?? value.ToUpperInvariant() is "Y" or "YES" or "ON";
 
     private static Rule AllowList(string name) =>
-        new(name, SameOption, (_, value, ours) =>
-            value.Split(',') is var theirs
-            && (
-                theirs.Contains("*")
-                || (ours.Options.GetValueOrDefault(name) is { } own && !own.Split(',').Except(theirs).Any())
-            )
-        );
+        new(name, SameOption, (_, theirs, ours) => AllowsNoMore(ours.Options.GetValueOrDefault(name), theirs));
+
+    private static bool AllowsNoMore(string? ours, string theirs)
+    {
+        var allowed = theirs.Split(',');
+        return allowed.Contains("*") || (ours is not null && ours.Split(',').All(allowed.Contains));
+    }
 
     /// <summary>The members have other names than etcd's, so any rule for the names of peers will do.</summary>
     private static Rule PeerName(string name) =>

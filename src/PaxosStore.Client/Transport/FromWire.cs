@@ -50,11 +50,12 @@ internal static class FromWire
     private static Entry? OptionalEntry(KeyValue? pair) => pair is null ? null : Entry(pair);
 
     private static Entry Entry(KeyValue pair) =>
-        new(pair.Key.Memory, pair.Value.Memory)
-        {
-            CreateRevision = pair.CreateRevision,
-            ModRevision = pair.ModRevision,
-            Version = pair.Version,
-            LeaseId = pair.Lease,
-        };
+        Client.Entry.Of(
+            pair.Key.Memory,
+            pair.Value.Memory,
+            pair.CreateRevision,
+            pair.ModRevision,
+            pair.Version,
+            pair.Lease
+        );
 }

@@ -1,4 +1,5 @@
 using PaxosStore.Kv;
+using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Platform.Options;
 using static PaxosStore.Diagnostics.Diagnosis;

@@ -1,5 +1,6 @@
 using System.Text;
 using PaxosStore.Kv.Consul;
+using PaxosStore.Kv.History;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;

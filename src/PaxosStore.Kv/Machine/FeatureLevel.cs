@@ -25,5 +25,5 @@ public static class FeatureLevel
     public const int Oldest = Latest - 1;
 
     /// <summary>The highest level that can no longer change. Tests replay recordings of all levels up to it.</summary>
-    public const int Frozen = Second;
+    public const int Frozen = Third;
 }

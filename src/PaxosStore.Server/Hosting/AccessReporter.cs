@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
-using PaxosStore.Api.Common;
+using PaxosStore.Api;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Server.Logging;

@@ -3,7 +3,7 @@ using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Logging;
-using PaxosStore.Api.Common;
+using PaxosStore.Api;
 using PaxosStore.Diagnostics;
 using PaxosStore.Node;
 using PaxosStore.Node.Network.Tls;

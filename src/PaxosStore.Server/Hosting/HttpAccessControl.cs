@@ -1,7 +1,7 @@
 using Grpc.AspNetCore.Server;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
-using PaxosStore.Api.Common;
+using PaxosStore.Api;
 using PaxosStore.Server.Options;
 
 namespace PaxosStore.Server.Hosting;

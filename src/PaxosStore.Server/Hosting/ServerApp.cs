@@ -8,7 +8,6 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Console;
 using OpenTelemetry.Metrics;
 using PaxosStore.Api;
-using PaxosStore.Api.Common;
 using PaxosStore.Api.Consul;
 using PaxosStore.Api.Etcd;
 using PaxosStore.Api.ZooKeeper;

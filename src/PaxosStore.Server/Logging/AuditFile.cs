@@ -1,5 +1,5 @@
 using System.Text;
-using PaxosStore.Api.Common;
+using PaxosStore.Api;
 using Serilog;
 using Serilog.Core;
 using Serilog.Debugging;

@@ -1,4 +1,4 @@
-using PaxosStore.Api.Common;
+using PaxosStore.Api;
 using PaxosStore.Api.Consul;
 using PaxosStore.Api.Etcd;
 using PaxosStore.Api.ZooKeeper;

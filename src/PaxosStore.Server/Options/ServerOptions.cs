@@ -1,5 +1,5 @@
 using System.Runtime.CompilerServices;
-using PaxosStore.Api.Common;
+using PaxosStore.Api;
 using PaxosStore.Api.Etcd;
 using PaxosStore.Backups;
 using PaxosStore.Kv.Machine;

@@ -1,5 +1,4 @@
 using Microsoft.Extensions.DependencyInjection;
-using PaxosStore.Api.Common;
 using PaxosStore.Diagnostics;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;

@@ -1,5 +1,4 @@
 using System.Net;
-using PaxosStore.Api.Common;
 
 namespace PaxosStore.Api.Tests.Common;
 

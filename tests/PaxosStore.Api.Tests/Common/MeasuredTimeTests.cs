@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using System.IO.Pipelines;
 using Microsoft.AspNetCore.Http;
-using PaxosStore.Api.Common;
 using PaxosStore.Testing.Processes;
 
 namespace PaxosStore.Api.Tests.Common;

@@ -12,7 +12,6 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.Hosting.Internal;
 using Microsoft.Extensions.Logging.Abstractions;
-using PaxosStore.Api.Common;
 using PaxosStore.Api.Consul;
 using PaxosStore.Api.Consul.Dns;
 using PaxosStore.Api.Consul.Json;

@@ -10,7 +10,6 @@ using Grpc.Core;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
-using PaxosStore.Api.Common;
 using PaxosStore.Api.Tests.Consul;
 using PaxosStore.Api.ZooKeeper;
 using PaxosStore.Diagnostics;

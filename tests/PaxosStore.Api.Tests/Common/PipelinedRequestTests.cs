@@ -3,7 +3,6 @@ using System.Net.Sockets;
 using System.Text;
 using Etcdserverpb;
 using Microsoft.Extensions.DependencyInjection;
-using PaxosStore.Api.Common;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;
 

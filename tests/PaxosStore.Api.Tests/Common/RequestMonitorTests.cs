@@ -7,7 +7,6 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Logging.Testing;
 using Microsoft.Extensions.Options;
 using Microsoft.Extensions.Time.Testing;
-using PaxosStore.Api.Common;
 using PaxosStore.Api.ZooKeeper;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Keys;

@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using System.Text;
 using Etcdserverpb;
 using Grpc.Core;
-using PaxosStore.Api.Common;
 using PaxosStore.Api.Tests.Consul;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Consul;

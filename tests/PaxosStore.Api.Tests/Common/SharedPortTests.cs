@@ -6,7 +6,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Options;
 using Microsoft.Extensions.Time.Testing;
-using PaxosStore.Api.Common;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Differential;
 using static PaxosStore.Testing.Expect;

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;
-using PaxosStore.Api.Common;
 using PaxosStore.Kv.Auth;
 
 namespace PaxosStore.Api.Tests.Common;

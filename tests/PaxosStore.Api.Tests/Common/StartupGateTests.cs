@@ -1,7 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.Time.Testing;
-using PaxosStore.Api.Common;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Testing;
 

@@ -5,7 +5,6 @@ using Etcdserverpb;
 using Grpc.Core;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Time.Testing;
-using PaxosStore.Api.Common;
 using PaxosStore.Api.Tests.Consul;
 using PaxosStore.Diagnostics;
 using PaxosStore.Kv.Keys;

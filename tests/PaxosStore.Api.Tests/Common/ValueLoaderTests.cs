@@ -1,5 +1,4 @@
 using System.Text;
-using PaxosStore.Api.Common;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Testing;
 

@@ -8,7 +8,6 @@ using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
-using PaxosStore.Api.Common;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Differential;
 using PaxosStore.Testing.Processes;

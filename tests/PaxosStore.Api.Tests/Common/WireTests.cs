@@ -1,7 +1,6 @@
 using System.Buffers;
 using System.Text;
 using System.Text.Json.Nodes;
-using PaxosStore.Api.Common;
 using PaxosStore.Testing;
 
 namespace PaxosStore.Api.Tests.Common;

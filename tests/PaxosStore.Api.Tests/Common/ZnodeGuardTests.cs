@@ -1,6 +1,5 @@
 using System.Net;
 using Microsoft.Extensions.Options;
-using PaxosStore.Api.Common;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Testing;
 

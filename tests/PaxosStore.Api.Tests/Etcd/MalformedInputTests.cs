@@ -10,7 +10,6 @@ using Google.Protobuf;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.Extensions.DependencyInjection;
-using PaxosStore.Api.Common;
 using PaxosStore.Kv.Memory;
 using PaxosStore.Testing;
 using PaxosStore.Testing.Processes;

@@ -141,7 +141,7 @@ public class AccessTests : FacadeTest
         await PutAsync("/kv/k/1", "secret");
         foreach (var (method, target, _) in Requests)
         {
-            await AssertRefusedAsync(403, method, target, (PaxosStore.Api.Common.BrowserPolicy.ProbeHeader, "n1"));
+            await AssertRefusedAsync(403, method, target, (BrowserPolicy.ProbeHeader, "n1"));
         }
     }
 

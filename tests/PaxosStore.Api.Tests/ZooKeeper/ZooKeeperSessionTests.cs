@@ -3,7 +3,6 @@ using System.Net;
 using Etcdserverpb;
 using Grpc.Core;
 using Microsoft.Extensions.DependencyInjection;
-using PaxosStore.Api.Common;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Testing;

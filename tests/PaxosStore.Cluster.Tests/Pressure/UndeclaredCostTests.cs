@@ -9,7 +9,6 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging.Abstractions;
 using PaxosStore.Api;
-using PaxosStore.Api.Common;
 using PaxosStore.Api.Etcd;
 using PaxosStore.Api.Etcd.Routing;
 using PaxosStore.Api.Etcd.Translation;

@@ -20,6 +20,7 @@ public sealed class ZooKeeperSaslTests
             2000,
             $"java.security.auth.login.config={Jaas}",
             "zookeeper.authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider",
+            "zookeeper.extendedTypesEnabled=false",
             "jute.maxbuffer=16777216"
         );
         int[] ports = [.. FreePorts.Take(3)];

@@ -1,4 +1,5 @@
 using PaxosStore.Kv;
+using PaxosStore.Kv.History;
 using PaxosStore.Node.Tests.Lifecycle.Startup;
 using PaxosStore.Testing.Processes;
 

@@ -11,7 +11,7 @@ using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Testing;
-using PaxosStore.Api.Common;
+using PaxosStore.Api;
 using PaxosStore.Client;
 using PaxosStore.Server.Hosting;
 using PaxosStore.Testing;

@@ -66,6 +66,7 @@ internal static class Runner
                         or FormatException
                         or NullReferenceException
                         or Kv.Primitives.KvException
+                        or Node.Disk.Journal.JournalCorruptException
             )
         {
             // A node must not throw these exceptions: in production they would terminate the process.

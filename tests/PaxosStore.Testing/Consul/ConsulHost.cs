@@ -3,7 +3,7 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Testing;
-using PaxosStore.Api.Common;
+using PaxosStore.Api;
 using PaxosStore.Api.Consul;
 using PaxosStore.Api.Etcd;
 using PaxosStore.Kv.Auth;

@@ -148,6 +148,8 @@ internal sealed class MemberClient : IDisposable
             }
         }
 
+        // The last reply may also hold later changes, and the members' logs would then seem to differ.
+        changes.RemoveAll(change => change.Revision > last);
         return new LogDump(changes, first, last);
     }
 

@@ -43,6 +43,9 @@ internal sealed record Target(string Name, string Executable)
     /// <summary>Gets the words that start the server.</summary>
     public string[] Command => Programs.GetCommand(Executable);
 
+    /// <summary>Returns the target for an assembly, which no journal replaces with <see cref="Managed"/>.</summary>
+    public static Target OfManagedBuild(string assembly) => new("paxosstore", assembly) { HasSqlStorage = true };
+
     /// <summary>Returns the path of a program that belongs to this etcd, such as etcdctl.</summary>
     public string Tool(string name) => Path.Combine(Path.GetDirectoryName(Executable)!, name);
 

@@ -3,7 +3,7 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging.Testing;
-using PaxosStore.Api.Common;
+using PaxosStore.Api;
 using PaxosStore.Api.Etcd;
 using PaxosStore.Api.ZooKeeper;
 using PaxosStore.Kv.Auth;

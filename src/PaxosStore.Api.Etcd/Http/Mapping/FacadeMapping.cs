@@ -1,6 +1,7 @@
 using System.Text;
 using PaxosStore.Kv;
 using PaxosStore.Kv.Auth;
+using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Primitives;
 
 namespace PaxosStore.Api.Etcd.Http.Mapping;

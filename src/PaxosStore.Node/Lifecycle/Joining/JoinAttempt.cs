@@ -24,7 +24,7 @@ internal abstract record JoinStep : INoSerializationVerificationNeeded
 /// <summary>
 /// Makes a data directory a member of a cluster. The process, called a joiner, enters only when a chosen configuration
 /// names the random ID of its directory. If the address were enough, a member with a wiped disk would return under its
-/// old ID without its promises and votes (tests/Models/directory.pml). The attempt is deterministic and does no I/O.
+/// old ID without its promises and votes (see directory.pml). The attempt is deterministic and does no I/O.
 /// <para>
 /// In a bootstrap, the initial member with the lowest peer URL creates that configuration, once all initial members
 /// have answered that they are empty. Any other joiner asks for a membership change, after a majority of the voters has

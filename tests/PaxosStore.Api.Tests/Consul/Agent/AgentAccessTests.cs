@@ -2,7 +2,6 @@ using System.Net;
 using System.Net.Sockets;
 using System.Text.Json;
 using ARSoft.Tools.Net.Dns;
-using PaxosStore.Api.Common;
 using PaxosStore.Api.Consul.Agent;
 using PaxosStore.Api.Consul.AgentSupport;
 using PaxosStore.Kv.Auth;

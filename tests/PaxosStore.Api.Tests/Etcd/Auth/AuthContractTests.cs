@@ -157,7 +157,7 @@ public sealed class AuthContractTests : IAsyncLifetime
         );
 
         TimeSpan Deadline(string token) =>
-            _fixture.Api.Store.View.Auth.Token(PaxosStore.Api.Common.Tokens.Id(token), TimeSpan.Zero)!.Deadline;
+            _fixture.Api.Store.View.Auth.Token(Tokens.Id(token), TimeSpan.Zero)!.Deadline;
     }
 
     [Fact]

@@ -1,5 +1,4 @@
 using Grpc.Core;
-using PaxosStore.Api.Common;
 using PaxosStore.Api.Etcd.Calls;
 using PaxosStore.Api.Etcd.Routing;
 using PaxosStore.Testing;

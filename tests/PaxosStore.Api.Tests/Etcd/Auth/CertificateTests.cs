@@ -3,7 +3,6 @@ using System.Security.Cryptography.X509Certificates;
 using Etcdserverpb;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
-using PaxosStore.Api.Common;
 using PaxosStore.Kv.Auth;
 using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Primitives;

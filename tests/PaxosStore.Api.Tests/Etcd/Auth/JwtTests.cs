@@ -5,7 +5,6 @@ using System.Text;
 using Etcdserverpb;
 using Grpc.Core;
 using Microsoft.Extensions.Time.Testing;
-using PaxosStore.Api.Common;
 using PaxosStore.Api.Etcd;
 using PaxosStore.Formats.Etcd;
 using PaxosStore.Kv;

@@ -8,7 +8,6 @@ using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Testing;
-using PaxosStore.Api.Common;
 using PaxosStore.Api.Etcd.Http.Mapping;
 using PaxosStore.Testing;
 

@@ -1,4 +1,4 @@
-namespace PaxosStore.Kv;
+namespace PaxosStore.Kv.Machine;
 
 /// <summary>
 /// Checks whether a member's bootstrap flags could cause a split brain after the cluster has changed.

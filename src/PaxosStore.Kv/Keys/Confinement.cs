@@ -1,9 +1,8 @@
 using PaxosStore.Kv.Auth;
-using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv;
+namespace PaxosStore.Kv.Keys;
 
 /// <summary>
 /// Limits a caller to what one permission allows, whatever its user may do and also while authentication is disabled.

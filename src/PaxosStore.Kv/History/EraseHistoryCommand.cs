@@ -1,7 +1,7 @@
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv;
+namespace PaxosStore.Kv.History;
 
 /// <summary>
 /// Compacts all history, and makes every member erase its history files and the older copies of the state.

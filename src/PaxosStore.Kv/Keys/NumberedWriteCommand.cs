@@ -1,10 +1,9 @@
 using PaxosStore.Kv.Auth;
-using PaxosStore.Kv.Keys;
 using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 using PaxosStore.Kv.Space;
 
-namespace PaxosStore.Kv;
+namespace PaxosStore.Kv.Keys;
 
 /// <summary>
 /// A <see cref="WriteCommand"/> that is applied at most once, through however many members a client sends it. A repeat

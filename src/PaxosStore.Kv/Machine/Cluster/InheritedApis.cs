@@ -1,8 +1,7 @@
 using PaxosStore.Kv.Auth;
-using PaxosStore.Kv.Machine;
 using PaxosStore.Kv.Primitives;
 
-namespace PaxosStore.Kv;
+namespace PaxosStore.Kv.Machine;
 
 /// <summary>
 /// Finds the APIs that are open beside users although nobody has opened them by name. A store or a backup of level 1
