@@ -32,6 +32,7 @@ public class RecordedStateTests
     {
         [1] = "1A4743269DFA0B1E99ADB5DB641D43CC B92673AB2F1028DE4F44EBF93A8A6659",
         [2] = "B27EFE0DF883896FD381E6C1E931392D 9F0A47DA241E80DEAC7008C4FAFC1933",
+        [3] = "BFD2CA5A56047B076063AD4352D8EDAC F663364124D49D52BDFFC2642496827C",
     };
 
     public static TheoryData<int> Levels => [.. Enumerable.Range(FeatureLevel.Initial, FeatureLevel.Frozen)];
@@ -66,6 +67,7 @@ public class RecordedStateTests
         Assert.Equal(snapshot.Cluster.Incarnation, backup.Cluster.MigratedFrom);
         Assert.Equal(snapshot.Cluster.ClockLead, backup.Cluster.ClockLead);
         Assert.True(backup.Cluster.ClockLead > 0);
+        Assert.Equal(level >= FeatureLevel.Third, snapshot.Cluster.DataVersion == DataVersion.UnusedApisClosed);
         Assert.Equal(ReadBackPropertyTests.BackupContent(snapshot), ReadBackPropertyTests.BackupContent(backup));
 
         var digests = $"{Bytes.Digest(snapshot)[..32]} {Bytes.Digest(backup)[..32]}";
@@ -126,6 +128,7 @@ public class RecordedStateTests
     private static IEnumerable<KvCommand> GetCommands(StateMachineHarness machine)
     {
         yield return new PublishMemberCommand(1, "n1", ["http://n1:2379"], "http://n1:2380");
+        yield return new RecordDataVersionCommand(DataVersion.UnusedApisClosed, RestoreId: 0);
         yield return new ConsulRootCommand("apps/");
         yield return new WriteCommand(new PutOp(Bytes.Of("compacted"), Bytes.Of("value")));
 
