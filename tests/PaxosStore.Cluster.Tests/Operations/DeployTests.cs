@@ -29,6 +29,7 @@ public sealed class DeployTests
             echo "this run has $ms ms"
             timeout --foreground --preserve-status --signal KILL ${ms}e-3 paxosctl "$@" 2>&1 && code=0 || code=$?
             ms=$((ms * 3 / 2 + RANDOM % 500))
+            ${AFTER_EACH_RUN:-true}
           done
           return $code
         }
@@ -189,10 +190,22 @@ public sealed class DeployTests
         await AssertFailsAfterKillsAsync(runner, "paxosctl deploy --yes", "run 'paxosctl deploy n1 n2'");
         Assert.Empty(await TakeRestartsAsync(runner, N1, N3));
 
-        // n2 returns first. It may start twice, if a run is killed before it has joined.
+        // n2 returns first. A run would start it again while it has no data, so each run waits until a started n2 has
+        // joined.
         await RecordRestartsAsync(runner);
-        await runner.ShellAsync($"{Killer}\npaxosctl deploy n1 n2 --yes");
-        Assert.Matches("^up( down up)+$", await TakeRestartsAsync(runner, Hosts));
+        await runner.ShellAsync(
+            $$"""
+            {{Killer}}
+            await_join() {
+              ssh root@{{N2}} 'flock /run/paxosstore-deploy.lock true
+                while systemctl is-active --quiet paxosstore && [ ! -e /var/lib/paxosstore/data/identity ]; do
+                  sleep 0.1
+                done' </dev/null
+            }
+            AFTER_EACH_RUN=await_join paxosctl deploy n1 n2 --yes
+            """
+        );
+        Assert.Equal("up down up", await TakeRestartsAsync(runner, Hosts));
 
         await runner.ShellAsync("systemctl start ssh", N3);
         await runner.FollowAsync("change-option", prelude: Killer);
