@@ -46,7 +46,7 @@ public class BlackboxTests(ITestOutputHelper output)
             ],
         };
 
-        var outcome = await RunAsync(plan, $"{first} and {second}");
+        var outcome = await RunAsync(output, plan, $"{first} and {second}");
 
         Assert.Contains(HttpLockClient.AcceptedWrites, outcome.Faults.Keys);
         Assert.Contains(HttpLockClient.RefusedWrites, outcome.Faults.Keys);
@@ -77,7 +77,7 @@ public class BlackboxTests(ITestOutputHelper output)
             ],
         };
 
-        var outcome = await RunAsync(plan, "slow disks and links");
+        var outcome = await RunAsync(output, plan, "slow disks and links");
 
         Assert.Contains(outcome.Faults, f => f is { Key: "progress checked while slow", Value: 1 });
     }
@@ -105,7 +105,7 @@ public class BlackboxTests(ITestOutputHelper output)
             ],
         };
 
-        var outcome = await RunAsync(plan, "wipes");
+        var outcome = await RunAsync(output, plan, "wipes");
 
         Assert.Equal(3, outcome.Faults["wiped and replaced"]);
         Assert.Equal(
@@ -137,7 +137,7 @@ public class BlackboxTests(ITestOutputHelper output)
             ],
         };
 
-        var outcome = await RunAsync(plan, "damaged bytes");
+        var outcome = await RunAsync(output, plan, "damaged bytes");
 
         Assert.All((string[])[LinkDamage.Messages, LinkDamage.Greetings, LinkDamage.Snapshots], evidence =>
             Assert.True(outcome.Faults.GetValueOrDefault(evidence) > 0, evidence)
@@ -160,38 +160,13 @@ public class BlackboxTests(ITestOutputHelper output)
             Faults = [new PlannedFault(0.2, "isolate", "leader", 5), new PlannedFault(7, "kill", "leader", 2)],
         };
 
-        var outcome = await RunAsync(plan, "facade actors");
+        var outcome = await RunAsync(output, plan, "facade actors");
 
         Assert.All(
             (string[])["partition", "kill -9", AkkaNodes.RemoteAnswers, AkkaNodes.Owners, AkkaNodes.PlainWorkers],
             evidence => Assert.True(outcome.Faults.GetValueOrDefault(evidence) > 0, evidence)
         );
         Assert.True(outcome.Clients[ClientKind.Akka].Sessions > 1, "the key never changed its owner");
-    }
-
-    /// <summary>The first seed node is the oldest, so it runs the singletons.</summary>
-    [SkippableTheory]
-    [Trait("Shard", "Nightly")]
-    [InlineData("isolate")]
-    [InlineData("pause")]
-    public async Task No_singleton_entity_or_daemon_works_beside_its_successor(string fault)
-    {
-        var plan = new RunPlan
-        {
-            Seed = 1,
-            Nodes = 3,
-            IsAkka = true,
-            Flags = [],
-            Before = 3,
-            Faulty = 46,
-            After = 3,
-            Faults = [new PlannedFault(0.2, fault, "n1", 45)],
-        };
-
-        var outcome = await RunAsync(plan, $"plain work, {fault}");
-
-        output.WriteLine($"{AkkaNodes.Fenced}: {outcome.Faults.GetValueOrDefault(AkkaNodes.Fenced)}");
-        Assert.True(outcome.Faults.GetValueOrDefault(AkkaNodes.PlainTakeovers) > 0, "no plain work was taken over");
     }
 
     /// <summary><c>scripts/campaign.sh broken</c> builds servers with these deliberate bugs.</summary>
@@ -205,7 +180,7 @@ public class BlackboxTests(ITestOutputHelper output)
         }
     }
 
-    private async Task<RunOutcome> RunAsync(RunPlan plan, string what)
+    internal static async Task<RunOutcome> RunAsync(ITestOutputHelper output, RunPlan plan, string what)
     {
         var options = new RunOptions { Failures = Path.Combine(Repository.Results, "blackbox") };
         var outcome = await BlackboxRun.RunAsync(plan, options);

@@ -55,6 +55,35 @@ public class PlanTests
     }
 
     [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_change_after_the_final_revision_need_not_reach_every_watcher(bool arrivesBeforeTheEnd)
+    {
+        var (last, late) = (ReplyWithPut(2), ReplyWithPut(3));
+        var (fast, slow) = (Watcher(last, late), Watcher(last));
+        var recorder = new LogRecorder();
+        recorder.Add(last);
+        if (arrivesBeforeTheEnd)
+        {
+            recorder.Add(late);
+        }
+
+        recorder.EndAt(2);
+        recorder.Add(late);
+        fast.EndAt(2);
+
+        Assert.Equal(2, recorder.LastChange);
+        Assert.Empty(WatchChecker.Check([fast, slow], recorder.Dump()).Violations);
+        Assert.NotEmpty(WatchChecker.Check([Watcher()], recorder.Dump()).Violations);
+
+        static WatchReply ReplyWithPut(long revision) =>
+            new(0, WatchReplyKind.Events, revision, [new SeenEvent(revision, $"k{revision}", "v", null, revision, 1)]);
+
+        static Subscription Watcher(params WatchReply[] replies) =>
+            new(0, "") { Streams = [new WatchStream("n1", 2, 0) { Replies = [.. replies] }], ToTheEnd = true };
+    }
+
+    [Theory]
     [InlineData("{", "invalid plan")]
     [InlineData(
         """{"seed":1,"nodes":3,"flags":[],"faulty":5,"faults":[{"at":1,"kind":"meteor","target":"n1"}]}""",

@@ -24,6 +24,7 @@ internal sealed class LoadChecker(Plan plan)
     private int _elections;
     private long _lastWriteAt;
     private long _snapshotBeganAt;
+    private (int Source, long At) _lastPiece;
 
     /// <summary>Gets the bound of a link's queue: a window of votes, one of promises, a fetch, and writes.</summary>
     private long MaxQueuedBytes => (2L * plan.Options.PipelineBytes) + ((2L + plan.Clients) * LoadPlans.ValueBytes);
@@ -50,7 +51,11 @@ internal sealed class LoadChecker(Plan plan)
                 RecordValues(to, _ballot, m.First, m.Values.Length, arrival, now);
                 break;
             case SnapshotPiece m:
+                // The wait for a source that has crashed says nothing about the use of the link.
+                _snapshotBeganAt +=
+                    from != _lastPiece.Source && HasCrashSince(_lastPiece.At, now) ? now - _lastPiece.At : 0;
                 _snapshotBeganAt = m.Index == 0 ? now : _snapshotBeganAt;
+                _lastPiece = (from, now);
                 if (plan.Load == Load.StallingFollower)
                 {
                     RecordPiece(to, m, arrival, now);
@@ -160,4 +165,7 @@ internal sealed class LoadChecker(Plan plan)
 
         _arrivals[key] = arrival;
     }
+
+    private bool HasCrashSince(long since, long now) =>
+        plan.Faults.Any(fault => fault.Kind == FaultKind.CrashFollower && fault.At >= since && fault.At <= now);
 }

@@ -112,4 +112,16 @@ public sealed class Subscription(
     /// <summary>Returns whether the subscription includes a change.</summary>
     public bool Wants(KeyChange change) =>
         change.Key.StartsWith(Prefix, StringComparison.Ordinal) && !(change.IsDelete ? NoDelete : NoPut);
+
+    /// <summary>Removes the events after a revision. All streams must have ended.</summary>
+    public void EndAt(long revision)
+    {
+        foreach (var replies in Streams.Select(stream => stream.Replies))
+        {
+            for (var i = 0; i < replies.Count; i++)
+            {
+                replies[i] = replies[i] with { Events = [.. replies[i].Events.Where(e => e.Revision <= revision)] };
+            }
+        }
+    }
 }

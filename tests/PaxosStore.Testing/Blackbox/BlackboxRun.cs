@@ -79,7 +79,10 @@ public sealed class BlackboxRun
     private ClusterPlan ClusterPlan(PeerNetwork network) =>
         new($"blackbox-{_plan.Seed}", _plan.Nodes, [.. _plan.Flags])
         {
-            Target = _plan.IsAkka ? Target.Application with { Executable = _options.Application } : Target.UnderTest,
+            Target =
+                _options.Build is { } build ? Target.OfManagedBuild(build)
+                : _plan.IsAkka ? Target.Application
+                : Target.UnderTest,
             Ports = network.NewPorts,
             FlagsOf = index =>
                 _nodes is null ? _ports.Allocate($"n{index + 1}") : [.. _nodes.FlagsOf(index), "--app-careless=true"],

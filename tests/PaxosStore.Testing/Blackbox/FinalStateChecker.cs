@@ -35,7 +35,9 @@ internal sealed class FinalStateChecker(
             findings.Add($"lease: some leases still exist {Timeout.TotalSeconds} s after the load");
         }
 
+        // Akka nodes still write after the load, such as when a shard moves. So all checks end at one revision.
         var revision = await client.ReadRevisionAsync(CallTimeout);
+        logRecorder.EndAt(revision);
         if (!await watchers.WaitForRevisionAsync(revision, Timeout))
         {
             findings.Add(
@@ -66,8 +68,13 @@ internal sealed class FinalStateChecker(
             select $"state: the alarm CORRUPT is raised for member {alarm.MemberID:x}"
         );
 
-        // Sessions without locks may still expire. That uses revisions, but changes no key.
         await watchers.StopAsync();
+        foreach (var subscription in watchers.Subscriptions)
+        {
+            subscription.EndAt(revision);
+        }
+
+        // The headers of replies may name later revisions.
         var log = logRecorder.Dump() with
         {
             LastRevision = await client.ReadRevisionAsync(CallTimeout),
@@ -109,7 +116,7 @@ internal sealed class FinalStateChecker(
             }
 
             caughtUp.Add(member);
-            CompareState(member.Name, await ReadStateAsync(member), state);
+            CompareState(member.Name, await ReadStateAsync(member, revision), state);
         }
 
         await CompareHashesAsync(caughtUp, revision);
@@ -171,12 +178,13 @@ internal sealed class FinalStateChecker(
         }
     }
 
-    private static async Task<RangeResponse> ReadStateAsync(MemberClient member) =>
+    private static async Task<RangeResponse> ReadStateAsync(MemberClient member, long revision = 0) =>
         await member.Kv.RangeAsync(
             new RangeRequest
             {
                 Key = FromFirstKey,
                 RangeEnd = FromFirstKey,
+                Revision = revision,
                 Serializable = true,
             },
             deadline: MemberClient.Within(CallTimeout)

@@ -15,6 +15,7 @@ internal sealed class LogRecorder
     private readonly List<Compaction> _compactions = [];
     private long _contiguous = 1;
     private long _lastChange;
+    private long _end = long.MaxValue;
     private WatchReply? _jump;
 
     /// <summary>Gets the first revision of the run.</summary>
@@ -60,6 +61,12 @@ internal sealed class LogRecorder
         {
             foreach (var group in reply.Events.GroupBy(e => e.Revision))
             {
+                _contiguous = Math.Max(_contiguous, group.Key);
+                if (group.Key > _end)
+                {
+                    break;
+                }
+
                 IReadOnlyList<KeyChange> changes = [.. group.Select(e => e.Change)];
                 if (_revisions.TryAdd(group.Key, changes))
                 {
@@ -74,7 +81,6 @@ internal sealed class LogRecorder
                 }
 
                 _seenAt[group.Key] = Math.Min(_seenAt[group.Key], reply.Time);
-                _contiguous = Math.Max(_contiguous, group.Key);
                 _lastChange = Math.Max(_lastChange, group.Key);
             }
 
@@ -97,6 +103,22 @@ internal sealed class LogRecorder
         {
             _contiguous = revision;
             First = revision + 1;
+        }
+    }
+
+    /// <summary>Ends the record at a revision. Later changes are left out, even those that have arrived.</summary>
+    public void EndAt(long revision)
+    {
+        lock (_gate)
+        {
+            _end = revision;
+            foreach (var later in _revisions.Keys.Where(recorded => recorded > revision).ToArray())
+            {
+                _revisions.Remove(later);
+                _seenAt.Remove(later);
+            }
+
+            _lastChange = _revisions.Keys.DefaultIfEmpty().Max();
         }
     }
 

@@ -71,8 +71,8 @@ public sealed record RunOptions
     /// <summary>Gets the directory for the files of failed runs.</summary>
     public required string Failures { get; init; }
 
-    /// <summary>Gets the program that the members of an Akka cluster run.</summary>
-    public string Application { get; init; } = Target.Application.Executable;
+    /// <summary>Gets a managed build that the members run on every journal, or null for the usual program.</summary>
+    public string? Build { get; init; }
 
     /// <summary>Gets a value indicating whether to keep the files of all runs.</summary>
     public bool KeepAll { get; init; }
