@@ -9,7 +9,7 @@ program=$repo/tests/PaxosStore.Tools/bin/Release/net10.0/PaxosStore.Tools.dll
 build() { dotnet build -c Release "$repo/tests/$1" --nologo -v q -nodeReuse:false </dev/null; }
 
 publish() {
-  PAXOSTEST_SERVER=$("$repo/scripts/publish.sh" "$@")
+  PAXOSTEST_SERVER=$("$repo/scripts/publish.sh")
   export PAXOSTEST_SERVER
 }
 
@@ -27,8 +27,7 @@ main() {
     *" --help "* | *" -h "*) ;;
     " sim "*) build PaxosStore.Simulator ;;
     " blackbox "*) publish; isolated dotnet "$program" campaign "$@" ;;
-    " akka "* | " formation "*) isolated dotnet "$program" campaign "$@" ;;
-    " broken "*) publish --managed; isolated dotnet "$program" campaign "$@" ;;
+    " akka "* | " formation "* | " broken "*) isolated dotnet "$program" campaign "$@" ;;
     " nightly "*) build PaxosStore.Simulator; publish; isolated dotnet "$program" campaign "$@" ;;
   esac
   exec dotnet "$program" campaign "$@"

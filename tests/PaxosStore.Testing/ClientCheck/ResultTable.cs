@@ -16,11 +16,11 @@ internal sealed class ResultTable
 
     private readonly SortedDictionary<(string Server, string Row, string Library), Experience> _cells = [];
 
-    /// <summary>Gets the directory of the client programs and of the published results.</summary>
+    /// <summary>Gets the directory of the client programs.</summary>
     public static string Sources => Path.Combine(Repository.Root, "tests", "System", "clients");
 
     /// <summary>Gets the file with the results that the documentation shows.</summary>
-    public static string Published => Path.Combine(Sources, "results.jsonl");
+    public static string Published => Path.Combine(Repository.Root, "docs", "evidence", "clients.jsonl");
 
     public void Set(string server, string row, string library, Experience seen) =>
         _cells[(server, row, library)] = seen;

@@ -11,7 +11,6 @@ namespace PaxosStore.Tools.Campaign;
 internal sealed class BrokenBuilds(Options options)
 {
     private const int DefaultRuns = 20;
-    private string _originalBuild = "";
 
     /// <summary>Tests each deliberate bug. Returns true if all were detected.</summary>
     public async Task<bool> RunAsync()
@@ -30,12 +29,6 @@ internal sealed class BrokenBuilds(Options options)
         try
         {
             await CopySourcesAsync(folder);
-            _originalBuild = Path.GetDirectoryName(TestEnvironment.Server)
-                ?? throw new FormatException("PAXOSTEST_SERVER names no published server");
-            Environment.SetEnvironmentVariable(
-                TestEnvironment.ServerVariable,
-                Path.Combine(folder, "out", "PaxosStore.Server.dll")
-            );
             foreach (var bug in bugs)
             {
                 var result = await CatchAsync(bug, folder);
@@ -59,19 +52,21 @@ internal sealed class BrokenBuilds(Options options)
     private async Task<BrokenResult> CatchAsync(InjectedBug bug, string folder)
     {
         var name = bug.Name;
-        await BuildAsync(bug, folder);
+        var build = await BuildAsync(bug, folder);
         var runs = options.Runs ?? DefaultRuns;
         var result = new BrokenResult(Results.Stamp(), name, bug.Description, null, runs);
         var plans = Enumerable
             .Range(options.Seed ?? 1, 1_000_000)
-            .Select(seed => bug.IsInApplication ? BlackboxRun.AkkaPlanOf(seed) : BlackboxRun.PlanOf(seed))
+            .Select(seed =>
+                bug.IsInApplication ? BlackboxRun.AkkaPlanOf(seed) : BlackboxRun.PlanOf(seed, JournalChoice.Files)
+            )
             .Where(p => Fits(p, bug.Faults));
         foreach (var (plan, run) in plans.Take(runs).Select((p, i) => (p, i + 1)))
         {
             var settings = BlackboxCampaign.Settings(options) with
             {
                 Failures = Path.Combine(Results.Folder, "broken", name),
-                Application = Path.Combine(folder, "out", Path.GetFileName(Target.Application.Executable)),
+                Build = build,
             };
             var outcome = await BlackboxRun.RunAsync(plan, settings);
             Console.WriteLine(
@@ -112,11 +107,11 @@ internal sealed class BrokenBuilds(Options options)
             Repository.Root
         );
 
-    /// <summary>Copies the published server or the application, and replaces the assembly with the bug.</summary>
-    private async Task BuildAsync(InjectedBug bug, string folder)
+    /// <summary>Returns a copy of the server or of the application, in which one assembly has the bug.</summary>
+    private static async Task<string> BuildAsync(InjectedBug bug, string folder)
     {
-        var build = bug.IsInApplication ? Path.GetDirectoryName(Target.Application.Executable) : _originalBuild;
-        await ExecuteAsync("sh", ["-c", $"rm -rf out && cp -r '{build}' out"], folder);
+        var program = (bug.IsInApplication ? Target.Application : Target.Managed).Executable;
+        await ExecuteAsync("sh", ["-c", $"rm -rf out && cp -r '{Path.GetDirectoryName(program)}' out"], folder);
         var (file, broken) = bug.ApplyTo(folder);
         var original = await File.ReadAllTextAsync(file);
         await File.WriteAllTextAsync(file, broken);
@@ -142,6 +137,7 @@ internal sealed class BrokenBuilds(Options options)
         var assembly = bug.Project + ".dll";
         File.Copy(Path.Combine(folder, "built", assembly), Path.Combine(folder, "out", assembly), overwrite: true);
         await File.WriteAllTextAsync(file, original);
+        return Path.Combine(folder, "out", Path.GetFileName(program));
     }
 
     private static async Task ExecuteAsync(string program, string[] arguments, string directory)

@@ -9,7 +9,7 @@ namespace PaxosStore.Tools.Campaign;
 internal static class CampaignCommand
 {
     private const string Description = """
-        Searches for violations, prints a summary, and appends the results to campaigns.jsonl.
+        Searches for violations, prints a summary, and appends the results to docs/evidence/campaigns.jsonl.
 
         Use scripts/campaign.sh. It builds the programs, publishes the server unless PAXOSTEST_SERVER names one, and
         enters the sandbox that packet loss and full disks need. A failed run saves its plan, history, logs, data

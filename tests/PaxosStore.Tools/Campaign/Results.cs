@@ -91,7 +91,7 @@ internal sealed record BrokenResult(RunStamp Stamp, string Name, string What, st
     : Result(Stamp);
 
 /// <summary>
-/// The results of all campaigns, one per line in campaigns.jsonl. The file is part of the sources, because several
+/// The results of all campaigns, one per line in campaigns.jsonl. The file is in the repository, because several
 /// machines run campaigns.
 /// </summary>
 internal static class Results
@@ -110,8 +110,7 @@ internal static class Results
     public static string Folder { get; } =
         Directory.CreateDirectory(Path.Combine(Repository.Root, "artifacts", "campaign")).FullName;
 
-    private static string FilePath =>
-        Path.Combine(Repository.Root, "tests", "PaxosStore.Tools", "Campaign", "campaigns.jsonl");
+    private static string FilePath => Path.Combine(Repository.Root, "docs", "evidence", "campaigns.jsonl");
 
     /// <summary>
     /// Returns today's date and the commit that the campaign tests, with a plus if the sources differ from it.
