@@ -99,7 +99,6 @@ internal sealed class InProcessCluster : IAsyncDisposable
                 akka.loglevel = OFF
                 akka.persistence.journal.files.file-size = 4KiB
                 paxosstore {
-                  request-timeout = 3s
                   {{_common}}
                   {{options}}
                   name = "{{name}}"

@@ -321,7 +321,7 @@ public sealed class MemberScenarios
     [Fact]
     public async Task Two_concurrent_membership_changes_both_succeed()
     {
-        await using var cluster = await InProcessCluster.FormAsync("request-timeout = 7s", Three);
+        await using var cluster = await InProcessCluster.FormAsync("", Three);
         var added = cluster["a"].Admin.AddMemberAsync(cluster.PeerUrl("d"), true, cluster.End).AsTask();
         var removed = cluster["b"].Admin.RemoveMemberAsync(Id(cluster, "c"), cluster.End).AsTask();
         await Task.WhenAll(added, removed);
@@ -338,7 +338,7 @@ public sealed class MemberScenarios
     [Fact]
     public async Task Concurrent_additions_through_different_members_all_succeed()
     {
-        await using var cluster = await InProcessCluster.FormAsync("request-timeout = 7s", Three);
+        await using var cluster = await InProcessCluster.FormAsync("", Three);
         var adding = Enumerable
             .Range(0, 6)
             .Select(i =>
