@@ -37,6 +37,14 @@ public sealed class BlackboxRun
         _options = options;
     }
 
+    /// <summary>
+    /// Gets the command that gives a member on PostgreSQL its own share of the CPU. Linux divides the CPU among
+    /// sessions first, and each process of PostgreSQL has one. A restarting member compiles its database libraries on
+    /// one thread, which would otherwise compete with every thread of the clients and of the other members.
+    /// </summary>
+    private string[] CpuShareWrapper =>
+        _plan.Journal is JournalChoice.Postgres or JournalChoice.PostgresEach ? ["setsid"] : [];
+
     /// <summary>Generates the plan for a seed. Without a journal, the seed chooses files or SQLite.</summary>
     public static RunPlan PlanOf(int seed, JournalChoice? journal = null) =>
         journal is { } chosen ? PlanGenerator.FromSeed(seed, chosen) : PlanGenerator.FromSeed(seed);
@@ -89,6 +97,7 @@ public sealed class BlackboxRun
             Token = () => _credentials.Token,
             Wrapper = member =>
                 [
+                    .. CpuShareWrapper,
                     .. _plan.Has("full-disk") && FaultTools.Sandbox ? DiskFaults.SmallDiskWrapper(member) : [],
                     .. _plan.Has("clock") && FaultTools.FakeTime is not null ? MemberFaults.ClockWrapper(member) : [],
                 ],
